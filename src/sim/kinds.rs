@@ -11,11 +11,13 @@ pub enum Family {
     Drains,
     /// kured reboots three nodes in a window.
     Kured,
+    /// Node after node, in a cluster of a drawn shape whose storage, database and autoscaler act.
+    Rounds,
 }
 
 impl Family {
     /// All of them.
-    pub const ALL: &[Self] = &[Self::Plain, Self::Drains, Self::Kured];
+    pub const ALL: &[Self] = &[Self::Plain, Self::Drains, Self::Kured, Self::Rounds];
 
     /// Its name.
     #[must_use]
@@ -24,11 +26,12 @@ impl Family {
             Self::Plain => "plain",
             Self::Drains => "drains",
             Self::Kured => "kured",
+            Self::Rounds => "rounds",
         }
     }
 }
 
-use Family::{Drains, Kured, Plain};
+use Family::{Drains, Kured, Plain, Rounds};
 
 macro_rules! kinds {
     ($($variant:ident, $name:literal, $about:literal, [$($family:ident),*];)*) => {
@@ -68,16 +71,16 @@ macro_rules! kinds {
 
 kinds! {
     // Requests of the service.
-    Conflict, "conflict", "a write is answered with 409 and not done", [Plain, Drains, Kured];
-    Throttled, "throttled", "429 with Retry-After", [Plain, Drains, Kured];
-    Internal, "internal-error", "500: etcd did not answer in time", [Plain, Drains, Kured];
-    Unavailable, "unavailable", "503", [Plain, Drains, Kured];
-    GatewayTimeout, "gateway-timeout", "504", [Plain, Drains, Kured];
-    LostRequest, "lost-request", "the connection breaks before the request arrives", [Plain, Drains, Kured];
-    LostAnswer, "lost-answer", "the connection breaks after the request took effect", [Plain, Drains, Kured];
-    HangBefore, "hang-before", "never answered and never done", [Plain, Drains, Kured];
-    HangAfter, "hang-after", "done and never answered", [Plain, Drains, Kured];
-    Delay, "delay", "answered up to five seconds late", [Plain, Drains, Kured];
+    Conflict, "conflict", "a write is answered with 409 and not done", [Plain, Drains, Kured, Rounds];
+    Throttled, "throttled", "429 with Retry-After", [Plain, Drains, Kured, Rounds];
+    Internal, "internal-error", "500: etcd did not answer in time", [Plain, Drains, Kured, Rounds];
+    Unavailable, "unavailable", "503", [Plain, Drains, Kured, Rounds];
+    GatewayTimeout, "gateway-timeout", "504", [Plain, Drains, Kured, Rounds];
+    LostRequest, "lost-request", "the connection breaks before the request arrives", [Plain, Drains, Kured, Rounds];
+    LostAnswer, "lost-answer", "the connection breaks after the request took effect", [Plain, Drains, Kured, Rounds];
+    HangBefore, "hang-before", "never answered and never done", [Plain, Drains, Kured, Rounds];
+    HangAfter, "hang-after", "done and never answered", [Plain, Drains, Kured, Rounds];
+    Delay, "delay", "answered up to five seconds late", [Plain, Drains, Kured, Rounds];
     // Evictions of the service.
     EvictionThrottled, "eviction-throttled", "an eviction is answered with 429 that no budget caused", [Drains];
     EvictionTimeout, "eviction-timeout", "an eviction is answered with 504", [Drains];
@@ -99,23 +102,34 @@ kinds! {
     WebhookStays, "webhook-stays", "a webhook refuses evictions of a pod for ever", [Drains];
     EndingNamespace, "ending-namespace", "a namespace ends while it has a pod on the target", [Drains];
     // The service's processes, API servers and paths.
-    KillReplica, "kill-replica", "a process of the service dies", [Plain, Drains, Kured];
-    FreezeReplica, "freeze-replica", "a process of the service stands still for longer than its lease", [Plain, Drains, Kured];
-    CutServer, "cut-server", "an API server refuses connections, or accepts them and says nothing", [Plain, Drains, Kured];
+    KillReplica, "kill-replica", "a process of the service dies", [Plain, Drains, Kured, Rounds];
+    FreezeReplica, "freeze-replica", "a process of the service stands still for longer than its lease", [Plain, Drains, Kured, Rounds];
+    CutServer, "cut-server", "an API server refuses connections, or accepts them and says nothing", [Plain, Drains, Kured, Rounds];
     DropWatches, "drop-watches", "an API server ends all watches", [Plain, Drains, Kured];
     UnreadyServer, "unready-server", "an API server says of itself that it is not ready", [Plain, Drains];
     StaleCache, "stale-cache", "the cache of an API server, and its watches, stand still", [Plain, Drains];
     Compacted, "compacted", "the history is compacted: watches from before are answered with 410", [Plain, Drains];
     TunnelCut, "tunnel-cut", "an API server does not reach a node's kubelet", [Plain, Drains];
-    TunnelKept, "tunnel-kept", "an API server reaches a kubelet by an old connection alone", [Plain, Drains];
+    TunnelKept, "tunnel-kept", "an API server reaches a kubelet by an old connection alone", [Plain, Drains, Rounds];
     KubeletHangs, "kubelet-hangs", "a kubelet accepts what an API server asks and says nothing", [Plain, Drains];
     KubeletSick, "kubelet-sick", "a kubelet says that it is not healthy", [Plain, Drains];
     // Nodes and workloads.
-    OtherNodeDown, "other-node-down", "another node loses its power for a minute or two", [Plain, Drains];
+    OtherNodeDown, "other-node-down", "another node loses its power for a minute or two", [Plain, Drains, Rounds];
     RebootsUnasked, "reboots-unasked", "the node reboots by itself", [Plain, Drains];
     BudgetZero, "budget-zero", "a budget lets nothing go for a while", [Plain, Drains];
     VolumeDegraded, "volume-degraded", "a volume is degraded for a while", [Plain, Drains];
     AutoscalerInert, "autoscaler-inert", "the autoscaler of CoreDNS cannot act for a while", [Plain, Drains];
+    NeverBack, "never-back", "a node stays down after its reboot until somebody comes", [Rounds];
+    SameBoot, "same-boot", "the reboot command ends well, and the node does not reboot", [Rounds];
+    BootsTwice, "boots-twice", "a node that is back boots once more", [Rounds];
+    K3sRestarts, "k3s-restarts", "k3s restarts on a node: kubelet and API server go, containers stay", [Rounds];
+    NodeReplaced, "node-replaced", "the Node object of a run is deleted, and its kubelet registers anew", [Rounds];
+    CopyFails, "copy-fails", "a copy of a volume fails and is rebuilt", [Rounds];
+    VolumeFaulted, "volume-faulted", "all copies of a volume fail; it is detached and salvaged", [Rounds];
+    ManagerDies, "manager-dies", "the pod of an instance manager of Longhorn is deleted", [Rounds];
+    PrimaryDies, "primary-dies", "the primary of the database is deleted, and another takes over", [Rounds];
+    MetricsGone, "metrics-gone", "the metrics server is deleted, and autoscalers are blind for a while", [Rounds];
+    ReceiverDown, "receiver-down", "the receiver of messages refuses connections for a while", [Rounds];
     // kured and its lock.
     KillKured, "kill-kured", "a kured dies", [Kured];
     KillHolder, "kill-holder", "the kured that holds the lock dies", [Kured];
@@ -132,11 +146,13 @@ kinds! {
     Down, "down", "no process of the service lives for a while", [Kured];
     Stranger, "stranger", "somebody asks as if he were kured", [Kured];
     // People.
-    Cordons, "cordons", "somebody cordons a node", [Kured];
-    Uncordons, "uncordons", "somebody uncordons a node, whosever cordon it is", [Kured];
-    Cancels, "cancels", "somebody cancels a record", [Kured];
-    Halts, "halts", "somebody halts everything for a while", [Plain, Drains, Kured];
+    Cordons, "cordons", "somebody cordons a node", [Kured, Rounds];
+    Uncordons, "uncordons", "somebody uncordons a node, whosever cordon it is", [Kured, Rounds];
+    Cancels, "cancels", "somebody cancels a record", [Kured, Rounds];
+    Halts, "halts", "somebody halts everything for a while", [Plain, Drains, Kured, Rounds];
     Holds, "holds", "somebody holds a node for a while", [Plain, Drains, Kured];
+    DeletesRecord, "deletes-record", "somebody deletes a record that is not over", [Rounds];
+    EditsSettings, "edits-settings", "somebody rolls out other settings, and later the old ones again", [Rounds];
 }
 
 impl FaultKind {

@@ -31,6 +31,17 @@ impl Random {
         per_mille > 0 && self.below(1000) < per_mille as u64
     }
 
+    /// One of these; there is at least one.
+    pub fn one_of<T: Copy, const N: usize>(&mut self, list: [T; N]) -> T {
+        const { assert!(N > 0) };
+        list[usize::try_from(self.below(N as u64)).unwrap_or(0)]
+    }
+
+    /// One of a list that may be empty.
+    pub fn pick<T: Copy>(&mut self, list: &[T]) -> Option<T> {
+        list.get(usize::try_from(self.below(list.len() as u64)).ok()?).copied()
+    }
+
     /// Letters as the API server's name generator uses them (`k8s.io/apimachinery/pkg/util/rand`).
     pub fn suffix(&mut self, length: usize) -> String {
         const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";

@@ -59,6 +59,12 @@ impl<R: Reader, S: Servers> Observer<R, S> {
         let (fetch, full_matrix_limit) = (HttpFetch::default(), DEFAULT_FULL_MATRIX_LIMIT);
         Self { reader, servers, settings, clock, prober, fetch, full_matrix_limit }
     }
+
+    /// The same with another way to what lies beside the API.
+    pub fn fetching_by<F: Fetch>(self, fetch: F) -> Observer<R, S, F> {
+        let Self { reader, servers, settings, clock, prober, full_matrix_limit, .. } = self;
+        Observer { reader, servers, settings, clock, prober, fetch, full_matrix_limit }
+    }
 }
 
 impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {

@@ -133,22 +133,15 @@ impl History {
 
     /// The objects after the last step.
     fn last(&self) -> Objects {
-        let mut objects = self.initial.clone();
-        for change in self.steps.iter().flat_map(|step| &step.changes) {
-            match &change.after {
-                Some(after) => objects.insert(change.key.clone(), Arc::clone(after)),
-                None => objects.remove(&change.key),
-            };
-        }
-        objects
+        self.replay(|_, _| {})
     }
 
     fn at_end(&self, invariant: &'static str, what: String) -> Violation {
         Violation { invariant, step: self.steps.last().map_or(0, |step| step.number), what }
     }
 
-    /// Calls `look` before each step with the objects as they are then.
-    fn replay(&self, mut look: impl FnMut(&Objects, &Step)) {
+    /// Calls `look` before each step with the objects as they are then; answers those after the last.
+    fn replay(&self, mut look: impl FnMut(&Objects, &Step)) -> Objects {
         let mut objects = self.initial.clone();
         for step in &self.steps {
             look(&objects, step);
@@ -164,6 +157,7 @@ impl History {
                 }
             }
         }
+        objects
     }
 }
 

@@ -41,15 +41,11 @@ pub const ALL: &[FaultKind] = &[
 /// The nodes, and as many API servers.
 const NODES: [&str; 3] = [TARGET, "n2", "n3"];
 
-fn one_of<T: Copy>(random: &mut Random, list: &[T]) -> Option<T> {
-    list.get(usize::try_from(random.below(list.len() as u64)).unwrap_or(0)).copied()
-}
-
 /// Lets one thing after another befall the night until this time.
 pub(super) async fn reign(stage: &Stage, random: &mut Random, end: Timestamp) {
     let clock = stage.cluster.clock();
     while clock.now() < end {
-        let Some(kind) = one_of(random, &stage.plan.acts) else { return };
+        let Some(kind) = random.pick(&stage.plan.acts) else { return };
         sleep(Duration::from_secs(3 + random.below(35))).await;
         act(stage, kind, random).await;
     }
@@ -57,7 +53,7 @@ pub(super) async fn reign(stage: &Stage, random: &mut Random, end: Timestamp) {
 
 impl Stage {
     /// Takes down that something befell the night, and counts it.
-    fn befalls(&self, kind: FaultKind) {
+    pub(super) fn befalls(&self, kind: FaultKind) {
         let now = self.cluster.clock().now();
         self.befell.lock().unwrap_or_else(PoisonError::into_inner).push((now, kind));
         // What alters an answer counts where it does so.
@@ -73,10 +69,10 @@ impl Stage {
 }
 
 /// Every act ends what it began.
-async fn act(stage: &Stage, kind: FaultKind, random: &mut Random) {
-    let client = one_of(random, &REPLICAS).unwrap_or(REPLICAS[0]);
-    let server = one_of(random, &[0, 1, 2]).unwrap_or(0);
-    let node = one_of(random, &NODES).unwrap_or(TARGET);
+pub(super) async fn act(stage: &Stage, kind: FaultKind, random: &mut Random) {
+    let client = random.one_of(REPLICAS);
+    let server = random.one_of([0, 1, 2]);
+    let node = random.one_of(NODES);
     let lasts = Duration::from_secs(3 + random.below(40));
     if kind == FaultKind::RebootsUnasked && stage.with(|world, _, _| world.is_down(TARGET)) {
         return;
@@ -86,7 +82,7 @@ async fn act(stage: &Stage, kind: FaultKind, random: &mut Random) {
         FaultKind::KillReplica => stage.cluster.lock().faults.stop(client),
         FaultKind::FreezeReplica => stage.cluster.lock().faults.freeze(client),
         FaultKind::CutServer => {
-            let how = one_of(random, &[Cut::Refuse, Cut::Hang]).unwrap_or_default();
+            let how = random.one_of([Cut::Refuse, Cut::Hang]);
             stage.cluster.cut(server, how);
             sleep(lasts).await;
             stage.cluster.cut(server, Cut::No);
@@ -111,7 +107,7 @@ async fn act(stage: &Stage, kind: FaultKind, random: &mut Random) {
         FaultKind::KubeletHangs => cell(stage, (server, node), Cell::Hang, lasts).await,
         FaultKind::KubeletSick => cell(stage, (server, node), Cell::Unhealthy, lasts).await,
         FaultKind::OtherNodeDown => {
-            let other = one_of(random, &NODES[1..]).unwrap_or("n2");
+            let other = random.one_of(["n2", "n3"]);
             stage.with(|world, inner, now| world.power_off(inner, other, now));
             sleep(lasts + Duration::from_secs(50)).await;
             stage.with(|world, _, now| world.power_on(other, now));

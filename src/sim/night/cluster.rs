@@ -28,14 +28,21 @@ pub fn healthy(inner: &mut Inner, seed: u64, now: Timestamp) {
         json!({"apiVersion": "longhorn.io/v1beta2", "kind": "Setting", "value": "block-if-contains-last-replica",
         "metadata": {"name": "node-drain-policy", "namespace": fixture::LONGHORN_NAMESPACE}}),
     );
-    objects.push(fixture::autoscaler(now));
-    objects.push(lease("kube-system", "kube-controller-manager", Some("n2"), now));
-    objects.push(lease("maint", "maint", None, now));
+    objects.extend(controllers(now));
     // Without a budget; on the target it is moved all the same.
     objects.extend(fixture::application("default", "free", &json!({"app": "free"}), 4).into_iter().take(1));
     for object in objects {
         inner.store.seed(object, now);
     }
+}
+
+/// The autoscaler of CoreDNS, the Lease of the controller manager, and ours.
+pub(super) fn controllers(now: Timestamp) -> [Value; 3] {
+    [
+        fixture::autoscaler(now),
+        lease("kube-system", "kube-controller-manager", Some("n2"), now),
+        lease("maint", "maint", None, now),
+    ]
 }
 
 fn lease(namespace: &str, name: &str, holder: Option<&str>, now: Timestamp) -> Value {

@@ -15,7 +15,8 @@ use maint_engine::serve::{ApiQuestions, Fetch, Questions};
 use super::shell::{ShellCalls, ShellReader};
 use super::{REPLICAS, Stage};
 use crate::clock::sleep;
-use crate::doubles::kured::answer::Answer;
+use crate::doubles::kured::answer::{Answer, Verdict, judge};
+use crate::doubles::kured::settings::AlertFilter;
 use crate::doubles::shell::kured::Question;
 use crate::faults::Fault;
 use crate::kinds::FaultKind;
@@ -153,7 +154,7 @@ impl Doors {
         let calls = stage.calls(name, order, &clock);
         let requests = Requests::through(calls, clock.clone(), namespace.clone());
         let port = ApiQuestions::new(reader, requests, clock, namespace);
-        let questions = Questions::new(port, Nowhere, Arc::clone(&stage.settings), env.clone());
+        let questions = Questions::new(port, Nowhere, stage.configured(), env.clone());
         self.state().processes.insert(name, Process { questions, env: env.clone() });
     }
 
@@ -195,7 +196,7 @@ impl Question for Doors {
             }
         }
         let answer = self.through(node, self.address(node)).await;
-        if answer == Answer::go() {
+        if judge(&answer, "", &AlertFilter::default()) == Verdict::Go {
             self.count("go");
             let armed = self.state().armed.remove(node);
             if let Some(fault) = armed {

@@ -12,11 +12,12 @@ mod end;
 pub mod kured;
 mod people;
 mod replica;
+pub mod round;
 pub mod scenario;
 mod seats;
 mod shell;
 #[cfg(test)]
-pub(crate) mod tests;
+mod tests;
 pub mod troubles;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -151,6 +152,8 @@ pub struct Stage {
     decoded: Arc<Decoded>,
     /// The settings of the service.
     pub settings: Arc<Settings>,
+    /// What a person has made of them, for processes that start from now on.
+    edited: Mutex<Option<Arc<Settings>>>,
     /// What was delivered.
     pub mail: Mailbag,
     /// Whether the replicas run in pods of the cluster.
@@ -183,18 +186,36 @@ impl Stage {
             }
             World::new(plan.seed, pace, &inner.store, clock.now())
         };
+        let stage = Self::of(shell, cluster, Arc::new(Mutex::new(world)), cluster::settings(scenario), plan);
+        Self { seated: scenario.seats.is_some(), ..stage }
+    }
+
+    /// A stage whose replicas run outside the cluster, and that no kured asks.
+    fn of(shell: Shell, cluster: Arc<Cluster>, world: SharedWorld, settings: Settings, plan: &Plan) -> Self {
         Self {
             cluster,
-            world: Arc::new(Mutex::new(world)),
+            world,
             shell,
             decoded: Arc::default(),
-            settings: Arc::new(cluster::settings(scenario)),
+            settings: Arc::new(settings),
+            edited: Mutex::default(),
             mail: Mailbag::default(),
-            seated: scenario.seats.is_some(),
+            seated: false,
             plan: plan.clone(),
             doors: None,
             befell: Mutex::default(),
         }
+    }
+
+    /// The settings that a process reads which starts now.
+    fn configured(&self) -> Arc<Settings> {
+        Arc::clone(self.edited.lock().unwrap_or_else(PoisonError::into_inner).as_ref().unwrap_or(&self.settings))
+    }
+
+    /// Keeps both replicas running, for ever.
+    async fn serve(self: &Arc<Self>) {
+        let [first, second] = REPLICAS.map(|name| replica::supervise(Arc::clone(self), name));
+        tokio::join!(biased; first, second);
     }
 
     /// Changes the world from outside. What the world itself does not tell of it is a step of its own, so that the checks
@@ -281,12 +302,9 @@ pub async fn play(shell: Shell, scenario: &Scenario, plan: &Plan) -> Night {
     let begun = stage.cluster.clock().now();
     let script = async {
         sleep(WARM_UP).await;
-        let replicas = REPLICAS.map(|name| replica::supervise(Arc::clone(&stage), name));
-        let [first, second] = replicas;
         tokio::select! {
             biased;
-            () = first => {}
-            () = second => {}
+            () = stage.serve() => {}
             () = chaos(&stage) => {}
             () = scenario.play(&stage) => {}
         }

@@ -5,19 +5,23 @@ use std::time::Duration;
 use maint_core::api::Trigger;
 use maint_core::api::record::{Maintenance, MaintenanceSpec, Word};
 use maint_core::plan;
-use maint_engine::execute::WriteError;
+use maint_engine::execute::{Calls as _, Form, WriteError};
 use maint_engine::request::{Field, Requests};
 use maint_engine::runtime::Clock;
-use serde_json::json;
+use serde_json::{Value, json};
 
+use super::kured::record_key;
 use super::shell::ShellCalls;
 use super::{RECORD, Stage, TARGET};
 use crate::clock::sleep;
+use crate::store::ObjectKey;
+use crate::store::object::At as _;
 
 /// Somebody with the operator's rights.
 pub struct Person<'a> {
     stage: &'a Stage,
     requests: Requests<ShellCalls>,
+    calls: ShellCalls,
     name: &'static str,
 }
 
@@ -27,8 +31,8 @@ impl<'a> Person<'a> {
     pub fn new(stage: &'a Stage, name: &'static str) -> Self {
         let clock = Clock::simulated(stage.cluster.clock().now());
         let calls = stage.calls(name, vec![2, 1, 0], &clock);
-        let requests = Requests::through(calls, clock, stage.settings.namespace.clone());
-        Self { stage, requests, name }
+        let requests = Requests::through(calls.clone(), clock, stage.settings.namespace.clone());
+        Self { stage, requests, calls, name }
     }
 
     fn word(&self) -> Word {
@@ -51,7 +55,7 @@ impl<'a> Person<'a> {
         self.makes((RECORD, TARGET), Trigger::Unattended, scope, action, false).await;
     }
 
-    async fn makes(
+    pub(super) async fn makes(
         &self,
         (name, node): (&str, &str),
         trigger: Trigger,
@@ -85,10 +89,42 @@ impl<'a> Person<'a> {
 
     /// Says a word in the record, until it is heard.
     pub async fn says(&self, field: Field) {
-        let word = self.word();
-        while self.requests.say(RECORD, field, &word, None).await.is_err() {
+        self.says_in(RECORD, field, false).await;
+    }
+
+    /// The same in any record, with `--accept` or without, unless it is gone.
+    pub async fn says_in(&self, record: &str, field: Field, accept: bool) {
+        let word = Word { accept, ..self.word() };
+        while self.requests.say(record, field, &word, None).await.is_err()
+            && self.stage.object(&record_key(record)).is_some()
+        {
             sleep(Duration::from_secs(1)).await;
         }
+    }
+
+    /// As `kubectl cordon` does it, or `uncordon`: nothing is written where it is so already.
+    pub async fn cordons(&self, node: &str, on: bool) {
+        let path = format!("/api/v1/nodes/{node}?fieldManager=kubectl-cordon");
+        let body = json!({"spec": {"unschedulable": on.then_some(true)}});
+        while self.calls.call(http::Method::PATCH, &path, Form::Merge, body.clone()).await.is_err() {
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// Whether the cordon of a node is kubectl's.
+    #[must_use]
+    pub fn has_cordoned(&self, node: &str) -> bool {
+        let Some(node) = self.stage.object(&ObjectKey::node(node)) else { return false };
+        let entries = node.at("/metadata/managedFields").and_then(Value::as_array);
+        entries.into_iter().flatten().any(|entry| {
+            entry.at("/manager").and_then(Value::as_str) == Some("kubectl-cordon")
+                && entry.at("/fieldsV1/f:spec/f:unschedulable").is_some()
+        })
+    }
+
+    /// Tries `kubectl delete` on a path, once; whether that worked.
+    pub async fn deletes(&self, path: &str) -> bool {
+        self.calls.call(http::Method::DELETE, path, Form::Json, json!({})).await.is_ok()
     }
 
     /// Halts everything, or ends the halt.
@@ -102,9 +138,14 @@ impl<'a> Person<'a> {
 
     /// Holds the node, or releases it.
     pub async fn holds(&self, on: bool) {
+        self.holds_node(TARGET, on).await;
+    }
+
+    /// The same for any node.
+    pub async fn holds_node(&self, node: &str, on: bool) {
         let since = plan::stamp(self.stage.cluster.clock().now());
         let hold = json!({"by": self.name, "reason": "mine", "since": since});
-        while self.requests.hold(TARGET, on.then_some(&hold)).await.is_err() {
+        while self.requests.hold(node, on.then_some(&hold)).await.is_err() {
             sleep(Duration::from_secs(1)).await;
         }
     }

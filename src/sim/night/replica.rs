@@ -39,6 +39,7 @@ pub struct Mailbag(Arc<Mutex<Mail>>);
 struct Mail {
     delivered: Vec<OutboxEntry>,
     away: bool,
+    refused: u64,
 }
 
 impl Mailbag {
@@ -61,6 +62,12 @@ impl Mailbag {
         self.lock().away = away;
     }
 
+    /// How often a delivery found the receiver away.
+    #[must_use]
+    pub fn refused(&self) -> u64 {
+        self.lock().refused
+    }
+
     fn lock(&self) -> MutexGuard<'_, Mail> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
@@ -74,6 +81,7 @@ impl Post for Mailbag {
     async fn post(&self, letter: &Letter, _: Timestamp) -> Attempt {
         let mut mail = self.lock();
         if mail.away {
+            mail.refused += 1;
             // As the real one tells of a connection that failed.
             let error = redacted(format!("{ADDRESS}: connection refused"), &SecretString::from(ADDRESS), None);
             return Attempt::Later { retry_after_seconds: None, error };
@@ -121,7 +129,7 @@ where
 {
     let replica = Replica {
         env: env.clone(),
-        settings: Arc::clone(&stage.settings),
+        settings: stage.configured(),
         ports: Arc::new(connection.ports),
         lease: connection.lease,
         reports: Some(connection.reports),

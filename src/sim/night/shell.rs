@@ -17,6 +17,7 @@ use maint_engine::runtime::Clock;
 use serde_json::Value;
 
 use super::Stage;
+use crate::doubles::alertmanager::Alertmanager;
 use crate::store::http::Cluster;
 use crate::typed::{TypedCalls, TypedLease, TypedReader, TypedRecords, TypedServers, TypedWatches, Ways};
 
@@ -60,15 +61,16 @@ pub(super) fn api(
     name: &'static str,
     order: Vec<usize>,
     clock: &Clock,
-) -> Connection<Observer<KubeReader, SimServers>, KubeFenced, KubeRecords, KubernetesLease> {
-    let (cluster, settings) = (&stage.cluster, &stage.settings);
+) -> Connection<Observer<KubeReader, SimServers, Alertmanager>, KubeFenced, KubeRecords, KubernetesLease> {
+    let (cluster, settings) = (&stage.cluster, &stage.configured());
     let call = stage.failover(name, &order);
     let servers = SimServers { cluster: Arc::clone(cluster), client: name };
     let reader = KubeReader::new(call.clone(), clock.clone());
     let ways = order.into_iter().map(|server| way(Arc::clone(cluster), server, name)).collect();
     Connection {
         ports: Ports {
-            observe: Observer::new(reader, servers, Arc::clone(settings), clock.clone()),
+            observe: Observer::new(reader, servers, Arc::clone(settings), clock.clone())
+                .fetching_by(Alertmanager(Arc::clone(cluster))),
             fenced: KubeFenced::new(call.clone(), clock.clone(), Settings::clone(settings)),
             records: KubeRecords::new(call.clone(), clock.clone()),
         },
@@ -95,14 +97,15 @@ pub(super) fn typed(
     name: &'static str,
     order: Vec<usize>,
     clock: &Clock,
-) -> Connection<Observer<TypedReader, TypedServers>, KubeFenced<TypedCalls>, TypedRecords, TypedLease> {
-    let (cluster, settings, decoded) = (&stage.cluster, &stage.settings, &stage.decoded);
+) -> Connection<Observer<TypedReader, TypedServers, Alertmanager>, KubeFenced<TypedCalls>, TypedRecords, TypedLease> {
+    let (cluster, settings, decoded) = (&stage.cluster, &stage.configured(), &stage.decoded);
     let ways = Ways::new(Arc::clone(cluster), name, order.clone(), clock.clone());
     let servers = TypedServers::new(Arc::clone(cluster), name);
     let reader = TypedReader::new(ways.clone(), Arc::clone(decoded));
     Connection {
         ports: Ports {
-            observe: Observer::new(reader, servers, Arc::clone(settings), clock.clone()),
+            observe: Observer::new(reader, servers, Arc::clone(settings), clock.clone())
+                .fetching_by(Alertmanager(Arc::clone(cluster))),
             fenced: KubeFenced::through(TypedCalls::new(ways.clone()), Settings::clone(settings)),
             records: TypedRecords::new(ways.clone(), Arc::clone(decoded)),
         },

@@ -16,7 +16,7 @@ use super::patch::Form;
 use super::request::{Answer, Payload, Request, Target};
 use super::select::{Fields, Labels, selectable};
 use super::watch::WatchRequest;
-use super::{Context, ListOptions, Listing, Part, Store, object};
+use super::{Context, ListOptions, Listing, Part, Store, object, table};
 
 /// What one API server sees.
 #[derive(Debug, Clone, Copy)]
@@ -142,12 +142,20 @@ impl Call<'_> {
         let asked = self.request.parameter("resourceVersion").parse::<u64>().unwrap_or(0);
         let options = if asked > store.revision() { ListOptions { at: Some(asked), ..options } } else { options };
         let listing = store.list(&self.kind, self.namespace, &options)?;
+        if self.request.as_table {
+            let table = table::of(&self.kind, &listing.items, list_metadata(&listing), self.view.now);
+            return Ok(Done::Object(200, Arc::new(table)));
+        }
         Ok(Done::List(self.kind.clone(), listing))
     }
 
     fn get(&self, store: &Store) -> Result<Done, Refusal> {
         let at = self.read_at()?;
-        store.get(&self.kind, self.namespace, self.name, at).map(|found| Done::Object(200, found))
+        let found = store.get(&self.kind, self.namespace, self.name, at)?;
+        if self.request.as_table {
+            return Ok(Done::Object(200, Arc::new(table::of_one(&self.kind, found, self.view.now))));
+        }
+        Ok(Done::Object(200, found))
     }
 
     fn watch(&self) -> Result<Done, Refusal> {
@@ -164,6 +172,7 @@ impl Call<'_> {
             fields,
             from,
             bookmarks: matches!(self.request.parameter("allowWatchBookmarks"), "1" | "true"),
+            as_table: self.request.as_table,
             // The real server draws 30 to 60 minutes.
             timeout: Duration::from_secs(timeout.unwrap_or(1800)),
         };

@@ -20,6 +20,7 @@ pub mod request;
 pub mod select;
 pub mod serve;
 pub mod service;
+mod table;
 #[cfg(test)]
 mod tests;
 pub mod watch;

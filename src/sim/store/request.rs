@@ -49,6 +49,8 @@ pub struct Request {
     pub user_agent: String,
     /// Whether the connection is to be upgraded.
     pub upgrade: bool,
+    /// Whether objects are wanted as a table for people.
+    pub as_table: bool,
     /// Body.
     pub body: Vec<u8>,
     /// The body of a request that never was text.
@@ -68,6 +70,7 @@ impl Request {
             content_type: String::new(),
             user_agent: String::new(),
             upgrade: false,
+            as_table: false,
             body: Vec::new(),
             document: None,
             target: target(path),

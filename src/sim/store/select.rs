@@ -212,9 +212,16 @@ pub fn selectable(group: &str, resource: &str) -> &'static [&'static str] {
         ("", "nodes") => &["metadata.name", "spec.unschedulable"],
         ("", "namespaces") => &["metadata.name", "status.phase"],
         ("maint.dev", "maintenances") => &["metadata.name", "spec.nodeName", "status.phase"],
-        ("" | "events.k8s.io", "events") => {
-            &["metadata.name", "metadata.namespace", "reason", "type", "involvedObject.name", "involvedObject.kind"]
-        }
+        ("" | "events.k8s.io", "events") => &[
+            "metadata.name",
+            "metadata.namespace",
+            "reason",
+            "type",
+            "involvedObject.name",
+            "involvedObject.kind",
+            "involvedObject.namespace",
+            "involvedObject.uid",
+        ],
         _ => &["metadata.name", "metadata.namespace"],
     }
 }

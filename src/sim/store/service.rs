@@ -138,6 +138,7 @@ where
     taken.content_type = text(header::CONTENT_TYPE);
     taken.user_agent = text(header::USER_AGENT);
     taken.upgrade = text(header::CONNECTION).to_ascii_lowercase().contains("upgrade");
+    taken.as_table = text(header::ACCEPT).contains("as=Table");
     taken.body = body;
     Ok(taken)
 }

@@ -14,7 +14,7 @@ use super::error::Refusal;
 use super::http::Cluster;
 use super::kinds::Kind;
 use super::select::{Fields, Labels};
-use super::{Change, ListOptions, Store, object};
+use super::{Change, ListOptions, Store, object, table};
 
 /// Time between two bookmarks (the real server: about a minute).
 const BOOKMARK_PERIOD: Duration = Duration::from_secs(60);
@@ -34,6 +34,8 @@ pub struct WatchRequest {
     pub from: Option<u64>,
     /// `allowWatchBookmarks`
     pub bookmarks: bool,
+    /// Whether each object is told as a table of one row.
+    pub as_table: bool,
     /// `timeoutSeconds`
     pub timeout: Duration,
 }
@@ -45,7 +47,7 @@ impl WatchRequest {
 
     /// The event of a change, if the watch sees it: entering the selection is ADDED, leaving it DELETED.
     fn event(&self, change: &Change) -> Option<Event> {
-        if change.key.resource != self.kind.stored_as()
+        if (&change.key.resource.resource, &change.key.resource.group) != (&self.kind.resource, &self.kind.group)
             || !(self.namespace.is_empty() || change.key.namespace == self.namespace)
         {
             return None;
@@ -195,7 +197,13 @@ impl Body for WatchBody {
     type Error = std::io::Error;
 
     fn poll_frame(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Self::Error>>> {
-        let polled = self.get_mut().0.poll_event(context);
+        let stream = &mut self.get_mut().0;
+        let polled = stream.poll_event(context).map_ok(|(what, found)| match what {
+            "ADDED" | "MODIFIED" | "DELETED" if stream.request.as_table => {
+                (what, Arc::new(table::of_one(&stream.request.kind, found, stream.cluster.clock().now())))
+            }
+            _ => (what, found),
+        });
         polled.map(|event| event.map(|event| event.map(|event| Frame::data(line(&event)))))
     }
 }

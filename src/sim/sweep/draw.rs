@@ -7,13 +7,14 @@ use std::time::Duration;
 use crate::faults::{Chances, EvictionChances};
 use crate::kinds::{Family, FaultKind};
 use crate::night::kured::Chaos;
+use crate::night::round::Shape;
 use crate::night::troubles::{Trouble, distinct};
 use crate::night::{Plan, SCENARIOS, Scenario, acts};
 use crate::random::Random;
 
-/// Of a hundred nights, those that are plain, and those whose drain is hard; kured has the rest, since its nights are
-/// hours long.
-const SHARES: (u64, u64) = (52, 30);
+/// Of a hundred nights, those that are plain, those whose drain is hard, and kured's; rounds have the rest. The last two
+/// are few since they are long.
+const SHARES: (u64, u64, u64) = (52, 30, 10);
 /// A kind is there in so many of a thousand nights that can have it.
 const SWARM: u32 = 330;
 /// Kinds that end a run at its deadline are there less often: they hide what comes later in a run.
@@ -40,21 +41,23 @@ impl Drawn {
     pub fn of(seed: u64) -> Self {
         let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x0051_3a11);
         let share = random.below(100);
-        let mut name_of = |names: &[&'static str]| {
-            names.get(usize::try_from(random.below(names.len() as u64)).unwrap_or(0)).copied().unwrap_or_default()
-        };
+        let mut name_of = |names: &[&'static str]| random.pick(names).unwrap_or_default();
         let (family, scenario) = if share < SHARES.0 {
             (Family::Plain, name_of(&SCENARIOS.iter().map(|scenario| scenario.name).collect::<Vec<_>>()))
         } else if share < SHARES.0 + SHARES.1 {
             (Family::Drains, name_of(DRAINED))
+        } else if share < SHARES.0 + SHARES.1 + SHARES.2 {
+            return Self::with_kured(seed);
         } else {
-            (Family::Kured, Family::Kured.name())
+            (Family::Rounds, Family::Rounds.name())
         };
-        let kinds = match family {
-            Family::Kured => Chaos::of(seed).faults(),
-            _ => swarm(family, &mut random),
-        };
-        Self { seed, family, scenario, kinds }
+        Self { seed, family, scenario, kinds: swarm(family, &mut random) }
+    }
+
+    /// kured's night of a seed, whichever family that seed would draw.
+    #[must_use]
+    pub fn with_kured(seed: u64) -> Self {
+        Self { seed, family: Family::Kured, scenario: Family::Kured.name(), kinds: Chaos::of(seed).faults() }
     }
 
     /// The same night without a kind of trouble.
@@ -71,9 +74,7 @@ impl Drawn {
         let scenario = Scenario::named(self.scenario)?;
         let mut random = Random::new(self.seed.wrapping_mul(0x9e37_79b9) ^ 0x00f0_91a5);
         let has = |kind| self.kinds.contains(&kind);
-        let mut often = |list: &[u32]| {
-            list.get(usize::try_from(random.below(list.len() as u64)).unwrap_or(0)).copied().unwrap_or(0)
-        };
+        let mut often = |list: &[u32]| random.pick(list).unwrap_or(0);
         let chances = Chances::drawn(4, || often(&[1, 3, 8, 20])).only(has);
         // A night has a handful of evictions.
         let all = &[20, 60, 150, 400];
@@ -92,6 +93,18 @@ impl Drawn {
         let acts = acts::ALL.iter().copied().filter(|kind| has(*kind)).collect();
         let chaos = Duration::from_secs(60 + random.below(180));
         Some((scenario, Plan { seed: self.seed, chances, evictions, troubles, acts, chaos, ..Plan::default() }))
+    }
+
+    /// What is played in a round.
+    #[must_use]
+    pub(super) fn round(&self) -> (Shape, Plan) {
+        let mut random = Random::new(self.seed.wrapping_mul(0x9e37_79b9) ^ 0x0070_0d5e);
+        let shape = Shape::drawn(&mut random);
+        let chances = Chances::drawn(4, || random.one_of([1, 1, 3, 8])).only(|kind| self.kinds.contains(&kind));
+        let of_requests = |kind: FaultKind| chances.only(|one| one == kind) != Chances::default();
+        let acts = self.kinds.iter().copied().filter(|kind| !of_requests(*kind)).collect();
+        let chaos = Duration::from_secs(90 + random.below(240));
+        (shape, Plan { seed: self.seed, chances, acts, chaos, ..Plan::default() })
     }
 
     /// What is played with kured.

@@ -8,6 +8,7 @@ use crate::invariants::{Violation, evictions_of};
 use crate::kinds::FaultKind;
 use crate::night::Night;
 use crate::night::kured::{KuredNight, NODES, Run};
+use crate::night::round::Round;
 
 /// Something that is wrong with a night.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -122,4 +123,10 @@ pub(super) fn kured(night: &KuredNight) -> Vec<Wrong> {
     let mut found: Vec<Wrong> = night.violations.iter().map(Wrong::broken).collect();
     found.extend(kured_wrongs(night).into_iter().map(|what| Wrong::end("no good end", what)));
     found
+}
+
+/// All that is wrong with a round.
+pub(super) fn round(round: &Round) -> Vec<Wrong> {
+    let left = round.left.iter().map(|what| Wrong::end("no good end", what.clone()));
+    round.violations.iter().map(Wrong::broken).chain(left).collect()
 }

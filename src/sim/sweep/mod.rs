@@ -16,7 +16,7 @@ pub use tally::Tally;
 
 use crate::kinds::{Family, FaultKind};
 use crate::night::kured::play_by_chance;
-use crate::night::{Night, Shell, kured};
+use crate::night::{Night, Shell, kured, round};
 use crate::trace::Step;
 
 /// Steps of the service that a story shows before the step that broke a rule.
@@ -49,10 +49,14 @@ pub struct Outcome {
 /// If such a runtime cannot be had.
 pub fn play(shell: Shell, drawn: &Drawn, tell: bool) -> std::io::Result<Outcome> {
     let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build()?;
-    Ok(match drawn.plan().filter(|_| drawn.family != Family::Kured) {
+    Ok(match drawn.plan() {
         Some((scenario, plan)) => {
             let night = runtime.block_on(crate::night::play(shell, scenario, &plan));
             of_night(drawn, night, tell)
+        }
+        None if drawn.family == Family::Rounds => {
+            let (shape, plan) = drawn.round();
+            of_round(drawn, runtime.block_on(round::play(shell, &shape, &plan)), tell)
         }
         None => {
             let night = runtime.block_on(play_by_chance(shell, &drawn.chaos()));
@@ -88,6 +92,21 @@ fn of_kured(drawn: &Drawn, night: kured::KuredNight, tell: bool) -> Outcome {
         steps: night.history.steps.len(),
         seconds: night.seconds,
         hits: night.kinds,
+        story,
+    }
+}
+
+fn of_round(drawn: &Drawn, round: round::Round, tell: bool) -> Outcome {
+    let wrongs = judge::round(&round);
+    let story = story(tell, &wrongs, &round.history.steps, || round.story());
+    Outcome {
+        drawn: drawn.clone(),
+        ends: round.ends(),
+        wrongs,
+        hash: round.hash,
+        steps: round.history.steps.len(),
+        seconds: round.seconds,
+        hits: round.kinds,
         story,
     }
 }

@@ -4,34 +4,38 @@ use std::collections::BTreeSet;
 
 use super::shrink::shrink_by;
 use super::*;
-use crate::night::tests::on_the_core;
 
-/// Nights that are played with typed ports: enough for every kind.
-const NIGHTS: u64 = 600;
+/// Seeds among which every kind of trouble must be met.
+const SEEDS: u64 = 3_000;
 
-/// Kinds that so few nights may lack: kured has to hear go while there is trouble, and few nodes do.
-const SELDOM: [FaultKind; 1] = [FaultKind::LockWrite];
-
-/// Every other kind is hit, nothing is violated; how many nights that are in a second is told.
+/// Only nights that can have a kind that is still missing are played; `maint sim` plays them all.
 #[test]
 fn nights_of_all_families_break_nothing_and_meet_every_kind() {
-    let (mut tally, begun) = (Tally::default(), on_the_core());
-    for seed in 1..=NIGHTS {
-        tally.add(play(Shell::Typed, &Drawn::of(seed), false).expect("a runtime"));
+    let mut tally = Tally::default();
+    for drawn in (1..=SEEDS).map(Drawn::of) {
+        if tally.missed().iter().any(|kind| drawn.kinds.contains(kind)) {
+            tally.add(play(Shell::Typed, &drawn, false).expect("a runtime"));
+        }
     }
-    let time = on_the_core().checked_sub(begun).expect("it only grows");
-    println!("{:#?}\n{:#?}", tally.ends, tally.hits);
-    println!(
-        "figure sim.nights_per_second_core {:.1} 1/s",
-        f64::from(u32::try_from(NIGHTS).expect("few")) / time.as_secs_f64()
-    );
-    println!("figure sim.fault_kinds {} count", tally.hits.len());
-    println!("figure sim.violations {} count", tally.violations());
     assert!(tally.bad.is_empty(), "{:#?}", tally.bad);
-    let missed: Vec<_> = tally.missed().into_iter().filter(|kind| !SELDOM.contains(kind)).collect();
-    assert_eq!(missed, Vec::new());
+    assert_eq!(tally.missed(), Vec::new());
     assert_eq!(tally.nights.len(), Family::ALL.len());
     assert!(FaultKind::ALL.len() >= 40);
+}
+
+/// The checks find the same in both shells. Runs need not end alike: a fault befalls the n-th request, and the real client
+/// sends those of one instant in another order.
+#[test]
+fn both_shells_find_the_same_in_the_nights_of_a_seed() {
+    let (seeds, mut alike) = (100, 0);
+    for drawn in (1..=seeds).map(Drawn::of) {
+        let [typed, api] = [Shell::Typed, Shell::Api].map(|shell| play(shell, &drawn, false).expect("a runtime"));
+        assert_eq!(typed.wrongs, api.wrongs, "{drawn:?}\n{}\n{}", typed.story, api.story);
+        alike += u64::from(typed.ends == api.ends);
+    }
+    println!("figure sim.shells.same_findings {seeds} seeds");
+    println!("figure sim.shells.same_ends {alike} seeds");
+    assert!(alike > seeds / 2, "the shells play other nights");
 }
 
 #[test]

@@ -95,6 +95,7 @@ impl Opening {
             labels: Labels::default(),
             fields: Fields::parse(&fields, selectable(group, resource))?,
             from: None,
+            as_table: false,
             bookmarks: false,
             timeout: self.limit,
         })

@@ -73,19 +73,32 @@ pub fn register_longhorn(store: &mut Store, now: Timestamp) {
     store.seed(json!({"apiVersion": "v1", "kind": "Namespace", "metadata": {"name": LONGHORN_NAMESPACE}}), now);
 }
 
+/// Serves CloudNativePG's clusters, and makes one with so many instances.
+pub fn database(store: &mut Store, name: &str, instances: usize, now: Timestamp) {
+    let (group, version) = ("postgresql.cnpg.io".to_owned(), "v1".to_owned());
+    store.register(Kind { group, version, namespaced: true, ..kind("Cluster", "clusters") });
+    let cluster = json!({"apiVersion": "postgresql.cnpg.io/v1", "kind": "Cluster",
+        "metadata": {"name": name, "namespace": "default"},
+        "spec": {"instances": instances, "affinity": {"podAntiAffinityType": "required"}}, "status": {}});
+    store.seed(cluster, now);
+}
+
+/// Name of the Deployment of the metrics server, and its pods' label `k8s-app`.
+pub const METRICS_SERVER: &str = "metrics-server";
+
 /// Longhorn's namespace.
 pub const LONGHORN_NAMESPACE: &str = "longhorn-system";
 
 /// A node of Longhorn with one disk, its running instance manager with these engines, and the budget of that.
 #[must_use]
-pub fn longhorn_node(name: &str, engines: &[&str], now: Timestamp) -> Vec<Value> {
+pub fn longhorn_node(name: &str, engines: &[&str], now: Timestamp) -> [Value; 3] {
     let since = crate::store::object::seconds(now);
     let good =
         |kind: &str| json!({"type": kind, "status": "True", "reason": "", "message": "", "lastTransitionTime": since});
     let manager = format!("instance-manager-{name}");
     let engines: serde_json::Map<String, Value> =
         engines.iter().map(|engine| ((*engine).to_owned(), json!({"status": {"state": "running"}}))).collect();
-    vec![
+    [
         json!({"apiVersion": "longhorn.io/v1beta2", "kind": "Node",
             "metadata": {"name": name, "namespace": LONGHORN_NAMESPACE},
             "spec": {"name": name, "allowScheduling": true, "evictionRequested": false, "disks": {"default": {

@@ -1,15 +1,20 @@
-//! The rest of the cluster in virtual time: kubelets, scheduler, controllers, reboots.
+//! The rest of the cluster in virtual time: kubelets, scheduler, controllers, operators, reboots.
 //!
 //! Pure reducers say what follows from a change (`observe`) and what a due event writes
 //! ([`Due`]); this file only keeps the queue and applies the writes to the store. Equal times fire in the order in
 //! which they were put in, so a night has one order.
 
+mod autoscaler;
+mod cnpg;
 mod controllers;
 pub mod fixture;
+mod garbage;
+pub mod longhorn;
 mod nodes;
 mod observe;
 mod operator;
 mod pods;
+mod settings;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::future::poll_fn;
@@ -20,9 +25,12 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
+pub use settings::Settings;
+
+use self::longhorn::Longhorn;
 use crate::random::Random;
 use crate::store::http::{Cluster, Inner};
-use crate::store::{Context, DeleteOptions, ObjectKey, Store};
+use crate::store::{Context, DeleteOptions, ObjectKey, Store, object};
 use crate::trace::Step;
 
 /// Namespace of action pods.
@@ -46,66 +54,6 @@ pub const LEARNER_ANNOTATION: &str = "sim.maint.dev/learner";
 pub const SWITCHOVER_ANNOTATION: &str = "sim.maint.dev/switchover-seconds";
 /// Label of such a set's pods.
 pub const ROLE_LABEL: &str = "role";
-
-/// How long things take.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Settings {
-    /// Renewal of node leases (kubelet: 10 s).
-    pub lease_period: Duration,
-    /// Heartbeat of node conditions (kubelet: 5 min).
-    pub status_period: Duration,
-    /// Round of the node lifecycle controller (5 s).
-    pub monitor_period: Duration,
-    /// Silence after which a node is Unknown (`node-monitor-grace-period`; 40 s, 50 s since 1.32).
-    pub node_grace: Duration,
-    /// From a cordon to its taint, from a pod to its node, from a lost pod to its successor.
-    pub reaction: Duration,
-    /// From Ready to the end of the unreachable taint (measured: 0 to 2 s).
-    pub untaint_lag: Duration,
-    /// Lag of the disruption controller.
-    pub budget_lag: Duration,
-    /// Lag of the EndpointSlice controller.
-    pub slice_lag: Duration,
-    /// From binding to Ready, unless the pod says otherwise.
-    pub start: Duration,
-    /// From deletion to the end, unless the pod says otherwise.
-    pub stop: Duration,
-    /// From an action pod's start to its reboot.
-    pub action: Duration,
-    /// How long a reboot takes.
-    pub reboot: Duration,
-    /// From an orderly shutdown to the end of the API server's entry in `default/kubernetes` (measured: 0.14 s).
-    pub server_leave: Duration,
-    /// The same after a crash (measured: 14.5 s).
-    pub server_crash: Duration,
-    /// From the node's return to its API server's.
-    pub server_lag: Duration,
-    /// Heartbeat of EtcdIsVoter (k3s: at most every 5 min, on a 15 s tick).
-    pub etcd_period: Duration,
-}
-
-impl Default for Settings {
-    fn default() -> Self {
-        Self {
-            lease_period: Duration::from_secs(10),
-            status_period: Duration::from_secs(300),
-            monitor_period: Duration::from_secs(5),
-            node_grace: Duration::from_secs(40),
-            reaction: Duration::from_millis(100),
-            untaint_lag: Duration::from_millis(1800),
-            budget_lag: Duration::from_millis(500),
-            slice_lag: Duration::from_millis(300),
-            start: Duration::from_secs(2),
-            stop: Duration::from_secs(1),
-            action: Duration::from_secs(1),
-            reboot: Duration::from_secs(60),
-            server_leave: Duration::from_millis(140),
-            server_crash: Duration::from_millis(14_500),
-            server_lag: Duration::from_millis(2500),
-            etcd_period: Duration::from_secs(300),
-        }
-    }
-}
 
 /// Something that will happen.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
@@ -142,6 +90,16 @@ pub enum Due {
     Budgets,
     /// The EndpointSlice controller looks at all Services.
     Slices,
+    /// The controller of autoscalers looks at all of them.
+    Autoscalers,
+    /// The garbage collectors look for what has lost its owner or its node.
+    Garbage,
+    /// Longhorn looks at its nodes and volumes.
+    Longhorn,
+    /// CloudNativePG looks at one of its clusters.
+    Database(ObjectKey),
+    /// k3s runs again on a node that stayed up.
+    Restarted(String),
 }
 
 /// What a reducer wants written.
@@ -151,6 +109,10 @@ pub enum Write {
     Put(ObjectKey, Value),
     /// A new object.
     Create(Value),
+    /// An object that is made if it is not there; else all that it says but its metadata replaces what is.
+    Apply(Value),
+    /// An object is gone at once.
+    Remove(ObjectKey),
     /// The end of a pod: deletion with grace 0.
     End(ObjectKey),
     /// A graceful deletion.
@@ -176,6 +138,10 @@ pub struct State {
     pub acting: BTreeMap<String, ObjectKey>,
     /// Chance, for names and boot IDs.
     pub random: Random,
+    /// Longhorn, where it acts; elsewhere its objects stay as a scenario sets them.
+    pub longhorn: Option<Longhorn>,
+    /// The same as its objects show it.
+    longhorn_shown: Option<Longhorn>,
 }
 
 /// The world.
@@ -198,6 +164,8 @@ impl World {
             servers_down: BTreeSet::new(),
             acting: BTreeMap::new(),
             random: Random::new(seed),
+            longhorn: None,
+            longhorn_shown: None,
         };
         let mut world =
             Self { state, queue: BTreeMap::new(), waiting: BTreeSet::new(), sequence: 0, cursor: store.revision() };
@@ -215,6 +183,17 @@ impl World {
     /// How long things take; may be changed at any time.
     pub const fn settings(&mut self) -> &mut Settings {
         &mut self.state.settings
+    }
+
+    /// Lets Longhorn act from now on; its kinds must be served.
+    pub fn install(&mut self, longhorn: Longhorn, now: Timestamp) {
+        self.state.longhorn = Some(longhorn);
+        self.later(now, Duration::ZERO, Due::Longhorn);
+    }
+
+    /// Longhorn, where it acts; its next look shows what is changed here.
+    pub const fn longhorn(&mut self) -> Option<&mut Longhorn> {
+        self.state.longhorn.as_mut()
     }
 
     /// Whether a node is down.
@@ -288,11 +267,22 @@ impl World {
         self.apply(inner, &due, writes, now);
     }
 
-    /// Cuts a node's power for good, until [`Self::power_on`].
+    /// Restarts k3s on a node: kubelet and API server are away for `down`; containers and the boot ID stay.
+    pub fn restart_k3s(&mut self, inner: &mut Inner, node: &str, down: Duration, now: Timestamp) {
+        let (due, leave) = (Due::Restarted(node.to_owned()), self.state.settings.server_leave);
+        let mut writes = nodes::stop_k3s(&mut self.state, node, leave);
+        writes.push(Write::Later(down, due.clone()));
+        self.apply(inner, &due, writes, now);
+    }
+
+    /// Cuts a node's power for good, until [`Self::power_on`]; also in the middle of a reboot.
     pub fn power_off(&mut self, inner: &mut Inner, node: &str, now: Timestamp) {
+        let boot = Due::Boot(node.to_owned());
+        self.queue.retain(|_, due| *due != boot);
+        self.waiting.remove(&boot);
         let crash = self.state.settings.server_crash;
         let writes = nodes::power_off(&mut self.state, node, crash);
-        self.apply(inner, &Due::Boot(node.to_owned()), writes, now);
+        self.apply(inner, &boot, writes, now);
     }
 
     /// Brings a node back with a new boot ID.
@@ -308,6 +298,10 @@ impl World {
                     inner.store.replace(&key, object);
                 }
                 Write::Create(object) => create(&mut inner.store, object, now),
+                Write::Apply(object) => upsert(&mut inner.store, object, now),
+                Write::Remove(key) => {
+                    inner.store.remove(&key);
+                }
                 Write::End(key) => delete(&mut inner.store, &key, Some(0), now),
                 Write::Delete(key) => delete(&mut inner.store, &key, None, now),
                 Write::Kubelet(node, up) => {
@@ -339,9 +333,24 @@ impl World {
 
 fn create(store: &mut Store, object: Value, now: Timestamp) {
     let Some(kind) = store.kinds().of_object(&object).cloned() else { return };
-    let namespace = crate::store::object::namespace(&object).to_owned();
+    let namespace = object::namespace(&object).to_owned();
     // A refusal (a namespace that ends, a name that is taken) is found again by the next look of the controller.
     let _refused = store.create(&kind, &namespace, object, &Context::new(now, "kube-controller-manager"));
+}
+
+fn upsert(store: &mut Store, mut new: Value, now: Timestamp) {
+    let Some(kind) = store.kinds().of_object(&new) else { return };
+    let key = ObjectKey::new(&kind.group, &kind.resource, object::namespace(&new), object::name(&new));
+    let Some(old) = store.object(&key).and_then(|old| old.as_object()) else {
+        store.seed(new, now);
+        return;
+    };
+    for (part, value) in old {
+        if part == "metadata" || new.get(part).is_none() {
+            new[part] = value.clone();
+        }
+    }
+    store.replace(&key, new);
 }
 
 fn delete(store: &mut Store, key: &ObjectKey, grace_seconds: Option<i64>, now: Timestamp) {
@@ -357,7 +366,7 @@ fn fire(state: &mut State, store: &Store, due: &Due, now: Timestamp) -> Vec<Writ
         Due::Monitor => nodes::monitor(state, store, now),
         Due::Etcd => nodes::etcd(state, store, now),
         Due::Boot(node) => nodes::boot(state, store, node, now),
-        Due::ServerUp(node) => nodes::server_up(state, node),
+        Due::ServerUp(node) => nodes::server_up(state, store, node),
         Due::ServerSlice => nodes::server_slice(state, store),
         Due::Taints(node) => nodes::taints(store, node, now),
         Due::Schedule => pods::schedule(store, now),
@@ -369,6 +378,11 @@ fn fire(state: &mut State, store: &Store, due: &Due, now: Timestamp) -> Vec<Writ
         Due::Workload(key) => controllers::workload(state, store, key),
         Due::Budgets => controllers::budgets(store, now),
         Due::Slices => controllers::slices(store),
+        Due::Autoscalers => autoscaler::look(store, now),
+        Due::Garbage => garbage::collect(store),
+        Due::Longhorn => longhorn::look(state, store, now),
+        Due::Database(key) => cnpg::look(state, store, key, now),
+        Due::Restarted(node) => nodes::restarted_k3s(state, node),
     }
 }
 

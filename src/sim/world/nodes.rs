@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::{Due, LEARNER_ANNOTATION, STUCK_ANNOTATION, State, Write};
+use super::{Due, LEARNER_ANNOTATION, STUCK_ANNOTATION, State, Write, autoscaler, garbage};
 use crate::store::object::At as _;
 use crate::store::{ObjectKey, Store, object};
 
@@ -16,7 +16,8 @@ const SERVER_LABEL: &str = "node-role.kubernetes.io/control-plane";
 /// Tick of the etcd leader (k3s).
 const ETCD_TICK: Duration = Duration::from_secs(15);
 
-fn older(at: Option<Timestamp>, age: Duration, now: Timestamp) -> bool {
+/// Whether something is at least so old, or never was.
+pub fn older(at: Option<Timestamp>, age: Duration, now: Timestamp) -> bool {
     let age = SignedDuration::try_from(age).unwrap_or(SignedDuration::MAX);
     at.is_none_or(|at| now.duration_since(at) >= age)
 }
@@ -60,6 +61,11 @@ pub fn kubelet(state: &State, store: &Store, node: &str, now: Timestamp) -> Vec<
 /// A node goes down: kubelet and API server with it; the slice of API servers shows it after `seen`.
 pub fn power_off(state: &mut State, node: &str, seen: Duration) -> Vec<Write> {
     state.down.insert(node.to_owned());
+    stop_k3s(state, node, seen)
+}
+
+/// The same while the node stays up.
+pub fn stop_k3s(state: &mut State, node: &str, seen: Duration) -> Vec<Write> {
     state.servers_down.insert(node.to_owned());
     vec![
         Write::Kubelet(node.to_owned(), false),
@@ -68,20 +74,37 @@ pub fn power_off(state: &mut State, node: &str, seen: Duration) -> Vec<Write> {
     ]
 }
 
+/// k3s runs again, unless the node went down meanwhile.
+pub fn restarted_k3s(state: &State, node: &str) -> Vec<Write> {
+    if state.down.contains(node) {
+        return Vec::new();
+    }
+    vec![Write::Kubelet(node.to_owned(), true), Write::Later(Duration::ZERO, Due::ServerUp(node.to_owned()))]
+}
+
 /// The API server of a node is back, unless the node went down again.
-pub fn server_up(state: &mut State, node: &str) -> Vec<Write> {
+pub fn server_up(state: &mut State, store: &Store, node: &str) -> Vec<Write> {
     if state.down.contains(node) {
         return Vec::new();
     }
     state.servers_down.remove(node);
-    vec![Write::Servers(node.to_owned(), true), Write::Later(Duration::ZERO, Due::ServerSlice)]
+    let mut writes = vec![Write::Servers(node.to_owned(), true), Write::Later(Duration::ZERO, Due::ServerSlice)];
+    if state.settings.resets_coredns && store.object(&ObjectKey::node(node)).is_some_and(|node| is_server(node)) {
+        let key = ObjectKey::new("apps", "deployments", "kube-system", "coredns");
+        writes.extend(store.object(&key).map(|coredns| autoscaler::scaled(key.clone(), coredns, 1)));
+    }
+    writes
+}
+
+fn is_server(node: &Value) -> bool {
+    node.at("/metadata/labels").and_then(|labels| labels.get(SERVER_LABEL)).is_some()
 }
 
 /// `default/kubernetes`: the addresses of the API servers that are up.
 pub fn server_slice(state: &State, store: &Store) -> Vec<Write> {
     let endpoints: Vec<Value> = store
         .all("", "nodes")
-        .filter(|node| node.at("/metadata/labels").and_then(|labels| labels.get(SERVER_LABEL)).is_some())
+        .filter(|node| is_server(node))
         .filter(|node| !state.servers_down.contains(object::name(node)))
         .map(|node| json!({"addresses": [object::text(node, "/status/addresses/0/address")], "conditions": {"ready": true}}))
         .collect();
@@ -151,7 +174,8 @@ pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec
     writes
 }
 
-fn pods_on<'a>(store: &'a Store, node: &str) -> impl Iterator<Item = &'a Value> {
+/// The pods that are bound to a node.
+pub fn pods_on<'a>(store: &'a Store, node: &str) -> impl Iterator<Item = &'a Value> {
     let node = node.to_owned();
     store.all("", "pods").map(AsRef::as_ref).filter(move |pod| object::text(pod, "/spec/nodeName") == node)
 }
@@ -186,7 +210,11 @@ pub fn monitor(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
         let name = object::name(node);
         let renewed = store.object(&lease_key(name)).and_then(|lease| object::time(lease, "/spec/renewTime"));
         let ready = object::condition(node, "Ready").map_or("", |ready| object::text(ready, "/status"));
-        if renewed.is_none() || !older(renewed, state.settings.node_grace, now) || ready == "Unknown" {
+        if ready == "Unknown" {
+            writes.extend(garbage::unreachable(state, store, name, now));
+            continue;
+        }
+        if renewed.is_none() || !older(renewed, state.settings.node_grace, now) {
             continue;
         }
         let mut new = Value::clone(node);

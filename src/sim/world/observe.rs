@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use serde_json::Value;
 
+use super::fixture::METRICS_SERVER;
 use super::{Due, FINALIZER_ANNOTATION, START_ANNOTATION, STOP_ANNOTATION, SWITCHOVER_ANNOTATION, Settings};
 use crate::store::object::At as _;
 use crate::store::{ObjectKey, object};
@@ -24,8 +25,12 @@ pub fn follow(
             // An operator that has nothing to move looks again, as it would after any change of a node.
             found
                 .extend(after.and_then(|set| Some((seconds(set, SWITCHOVER_ANNOTATION)?, Due::Operator(key.clone())))));
+            found.extend(after.is_none().then_some((settings.reaction, Due::Garbage)));
+            // Without a metrics server an autoscaler stays as a scenario sets it.
+            found.extend((key.name == METRICS_SERVER).then_some((settings.reaction, Due::Autoscalers)));
             found
         }
+        ("postgresql.cnpg.io", "clusters") => vec![(settings.reaction, Due::Database(key.clone()))],
         ("policy", "poddisruptionbudgets") => vec![(settings.budget_lag, Due::Budgets)],
         ("", "services") => vec![(settings.slice_lag, Due::Slices)],
         _ => Vec::new(),
@@ -34,7 +39,7 @@ pub fn follow(
 
 fn node(key: &ObjectKey, before: Option<&Value>, after: Option<&Value>, settings: &Settings) -> Vec<(Duration, Due)> {
     let mut found = vec![(settings.reaction, Due::Schedule)];
-    let Some(after) = after else { return found };
+    let Some(after) = after else { return vec![(settings.reaction, Due::Garbage)] };
     if before.is_none() {
         found.push((Duration::ZERO, Due::Kubelet(key.name.clone())));
     }
@@ -51,7 +56,11 @@ fn node(key: &ObjectKey, before: Option<&Value>, after: Option<&Value>, settings
 fn pod(key: &ObjectKey, before: Option<&Value>, after: Option<&Value>, settings: &Settings) -> Vec<(Duration, Due)> {
     let mut found = vec![(settings.budget_lag, Due::Budgets), (settings.slice_lag, Due::Slices)];
     found.extend(owner(key, after.or(before)).map(|owner| (settings.reaction, Due::Workload(owner))));
-    let Some(pod) = after else { return found };
+    let Some(pod) = after else {
+        // Its place may be what another one waits for.
+        found.extend(before.and_then(|pod| pod.at("/spec/affinity")).map(|_| (settings.reaction, Due::Schedule)));
+        return found;
+    };
     let uid = object::uid(pod).to_owned();
     if object::text(pod, "/spec/nodeName").is_empty() {
         found.push((settings.reaction, Due::Schedule));

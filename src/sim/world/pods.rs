@@ -5,8 +5,11 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::{ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, Due, STUCK_ANNOTATION, State, Write, nodes, observe};
+use super::{
+    ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, Due, STUCK_ANNOTATION, State, Write, longhorn, nodes, observe,
+};
 use crate::store::object::At as _;
+use crate::store::select::Labels;
 use crate::store::{ObjectKey, Store, object};
 
 fn schedulable(node: &Value) -> bool {
@@ -23,6 +26,16 @@ fn selects(pod: &Value, node: &Value) -> bool {
     wanted.into_iter().flatten().all(|(key, value)| labels.and_then(|labels| labels.get(key)) == Some(value))
 }
 
+/// Required anti-affinity by host name: no pod of its namespace that a term selects is on the node.
+fn keeps_apart(pod: &Value, node: &str, placed: &[(&Value, &str)]) -> bool {
+    let terms = pod.at("/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution");
+    let terms = terms.and_then(Value::as_array).into_iter().flatten();
+    terms.filter_map(|term| Labels::of_object(term.get("labelSelector"))).all(|shunned| {
+        let mut here = placed.iter().filter(|(_, place)| *place == node);
+        !here.any(|(other, _)| object::namespace(other) == object::namespace(pod) && shunned.matches(other))
+    })
+}
+
 /// Binds every pod that waits for a node: to the one with the fewest pods of the same owner, then the fewest pods,
 /// then by name.
 pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
@@ -32,9 +45,10 @@ pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
     };
     let mut total: BTreeMap<String, usize> = BTreeMap::new();
     let mut per_owner: BTreeMap<(String, ObjectKey), usize> = BTreeMap::new();
-    let mut waiting = Vec::new();
+    let (mut waiting, mut placed) = (Vec::new(), Vec::new());
     for pod in store.all("", "pods") {
         let node = object::text(pod, "/spec/nodeName");
+        placed.push((pod.as_ref(), node));
         if node.is_empty() {
             if object::text(pod, "/status/phase") == "Pending" && !object::is_deleting(pod) {
                 waiting.push(pod);
@@ -55,12 +69,18 @@ pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
             let same = owner.clone().and_then(|owner| per_owner.get(&(name.clone(), owner)).copied()).unwrap_or(0);
             (same, total.get(&name).copied().unwrap_or(0), name)
         };
-        let Some(node) = nodes.iter().filter(|node| selects(pod, node)).min_by_key(weight) else { continue };
+        let (key, mut new) = (ObjectKey::pod(object::namespace(pod), object::name(pod)), Value::clone(pod));
+        let fits = |node: &&&Value| selects(pod, node) && keeps_apart(pod, object::name(node), &placed);
+        let Some(node) = nodes.iter().filter(fits).min_by_key(weight) else {
+            object::set_condition(&mut new, "PodScheduled", "False", "Unschedulable", "no node is available", now);
+            writes.push(Write::Put(key, new));
+            continue;
+        };
+        placed.push((pod, object::name(node)));
         let name = object::name(node).to_owned();
-        let mut new = Value::clone(pod);
         object::map(&mut new, "spec").insert("nodeName".to_owned(), json!(name));
         object::set_condition(&mut new, "PodScheduled", "True", "", "", now);
-        writes.push(Write::Put(ObjectKey::pod(object::namespace(pod), object::name(pod)), new));
+        writes.push(Write::Put(key, new));
         *total.entry(name.clone()).or_insert(0) += 1;
         if let Some(owner) = owner {
             *per_owner.entry((name, owner)).or_insert(0) += 1;
@@ -73,7 +93,7 @@ fn same_pod<'a>(store: &'a Store, key: &ObjectKey, uid: &str) -> Option<&'a Valu
     store.object(key).map(AsRef::as_ref).filter(|pod| object::uid(pod) == uid)
 }
 
-/// A pod becomes Ready, if its node is up.
+/// A pod becomes Ready, if its node is up, once its volume is attached there.
 pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Timestamp) -> Vec<Write> {
     let Some(pod) = same_pod(store, key, uid) else { return Vec::new() };
     let node = object::text(pod, "/spec/nodeName");
@@ -81,6 +101,10 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
     let there = store.object(&ObjectKey::node(node)).is_some();
     if !there || state.down.contains(node) || object::is_deleting(pod) || ended || object::is_true(pod, "Ready") {
         return Vec::new();
+    }
+    let volume = state.longhorn.as_ref().and_then(|longhorn| longhorn.volumes.get(longhorn::claim_of(pod)?));
+    if volume.is_some_and(|volume| volume.attached_to() != Some(node)) {
+        return vec![Write::Later(state.settings.start, Due::Start(key.clone(), uid.to_owned()))];
     }
     let mut new = pod.clone();
     for kind in ["Initialized", "PodReadyToStartContainers", "ContainersReady", "Ready"] {
@@ -145,7 +169,7 @@ pub fn act(state: &mut State, store: &Store, key: &ObjectKey, uid: &str) -> Vec<
         return Vec::new();
     }
     let found = store.object(&ObjectKey::node(node)).map_or("", |node| object::text(node, "/status/nodeInfo/bootID"));
-    if expected(pod) != Some(found) {
+    if expected(pod) != Some(found) || state.settings.reboot_does_nothing {
         let mut new = pod.clone();
         object::map(&mut new, "status").insert("phase".to_owned(), json!("Succeeded"));
         return vec![Write::Put(key.clone(), new)];

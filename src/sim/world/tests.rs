@@ -2,7 +2,6 @@
 
 use super::*;
 use crate::clock::Clock;
-use crate::store::object;
 use serde_json::json;
 
 struct Night {
@@ -284,4 +283,39 @@ async fn one_seed_is_one_night() {
     assert_ne!(first, other);
     // For a comparison with another process.
     println!("trace hash of seed 7: {first:016x}");
+}
+
+#[tokio::test(start_paused = true)]
+async fn pods_go_with_their_owner_with_their_node_and_from_one_that_stays_unreachable() {
+    let night = Night::new(1);
+    night.pass(10).await;
+    night.with(|world, inner, now| world.power_off(inner, "n3", now));
+    let ending = |app| night.pods(app).iter().filter(|pod| object::is_deleting(pod)).count();
+    night.pass(300).await;
+    assert_eq!(ending("web"), 0);
+    night.pass(60).await;
+    assert_eq!((ending("web"), ending("agent"), night.pods("web").len()), (1, 0, 4));
+    night.with(|_, inner, _| inner.store.remove(&ObjectKey::node("n3")));
+    night.pass(5).await;
+    assert_eq!((night.pods("web").len(), night.pods("agent").len()), (3, 2));
+    night.with(|_, inner, _| inner.store.remove(&ObjectKey::new("apps", "deployments", "default", "web")));
+    night.pass(5).await;
+    assert_eq!(night.pods("web").len(), 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_restart_of_k3s_keeps_the_boot_and_as_a_rule_the_replicas_of_coredns() {
+    for (resets, replicas) in [(false, 2), (true, 1)] {
+        let night = Night::new(1);
+        night.pass(10).await;
+        let boot = night.boot_id("n1");
+        night.with(|world, inner, now| {
+            world.settings().resets_coredns = resets;
+            world.restart_k3s(inner, "n1", Duration::from_secs(15), now);
+        });
+        assert!(night.cluster.lock().servers[0].down);
+        night.pass(30).await;
+        assert!(!night.cluster.lock().servers[0].down);
+        assert_eq!((night.boot_id("n1"), night.pods("coredns").len()), (boot, replicas));
+    }
 }

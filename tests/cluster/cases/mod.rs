@@ -2,6 +2,7 @@
 
 pub mod check;
 mod conformance;
+mod demo;
 mod deploy;
 mod drain;
 mod drain_names;
@@ -57,6 +58,7 @@ pub fn all() -> Vec<Case> {
     let all: Vec<Case> = [
         plane::cases(),
         conformance::cases(),
+        demo::cases(),
         tunnels::cases(),
         check::cases(),
         reboots::cases(),

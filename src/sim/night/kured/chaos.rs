@@ -100,7 +100,7 @@ impl Chaos {
         let end = clock.now() + SignedDuration::try_from(self.plan.chaos).unwrap_or_default();
         while clock.now() < end {
             sleep(Duration::from_secs(5 + random.below(60))).await;
-            if let Some(kind) = pick(&self.kinds, &mut random) {
+            if let Some(kind) = random.pick(&self.kinds) {
                 mischief::act(scene, kind, &mut random).await;
             }
         }
@@ -109,9 +109,4 @@ impl Chaos {
             sleep(super::LOOK).await;
         }
     }
-}
-
-fn pick(kinds: &[Mischief], random: &mut Random) -> Option<Mischief> {
-    let index = usize::try_from(random.below(kinds.len() as u64)).ok()?;
-    kinds.get(index).copied()
 }

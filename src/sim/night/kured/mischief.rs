@@ -3,23 +3,19 @@
 use std::time::Duration;
 
 use maint_core::plan;
-use maint_engine::execute::{Calls as _, Form};
-use maint_engine::request::Requests;
-use maint_engine::runtime::Clock;
+use maint_engine::request::Field;
 use serde_json::{Value, json};
 
-use super::{GITOPS, NODES, Scene, record_key};
+use super::{GITOPS, NODES, Scene};
 use crate::clock::sleep;
 use crate::doubles::kured::answer::Answer;
 use crate::faults::Fault;
 use crate::kinds::FaultKind;
-use crate::night::REPLICAS;
 use crate::night::doors::Trouble;
-use crate::night::shell::ShellCalls;
+use crate::night::{Person, REPLICAS};
 use crate::random::Random;
 use crate::store::ObjectKey;
 use crate::store::http::Cut;
-use crate::store::object::At as _;
 
 /// A person with kubectl and maint.
 const PERSON: &str = "person";
@@ -150,11 +146,6 @@ pub(super) const fn lock_before(drawn: usize) -> Option<&'static str> {
     }
 }
 
-fn one_of<T: Copy>(random: &mut Random, list: &[T]) -> T {
-    let index = usize::try_from(random.below(list.len() as u64)).unwrap_or(0);
-    list[index % list.len()]
-}
-
 /// Whether something happens just by its being tried. What alters an answer counts where it does so.
 fn happens_at_once(scene: &Scene, kind: Mischief, node: &str) -> bool {
     let is_cordoned = || {
@@ -180,7 +171,7 @@ fn may_write_lock(scene: &Scene) -> bool {
 
 /// Does it.
 pub(super) async fn act(scene: &Scene, kind: Mischief, random: &mut Random) {
-    let node = one_of(random, &NODES);
+    let node = random.one_of(NODES);
     scene.tally(kind);
     if happens_at_once(scene, kind, node) {
         scene.stage.cluster.lock().happened(kind.kind());
@@ -201,27 +192,27 @@ pub(super) async fn act(scene: &Scene, kind: Mischief, random: &mut Random) {
         }
         Mischief::Answers => answers(scene, random).await,
         Mischief::Down => down(scene, 20 + random.below(100)).await,
-        Mischief::KillReplica => scene.stage.cluster.lock().faults.stop(one_of(random, &REPLICAS)),
-        Mischief::FreezeReplica => scene.stage.cluster.lock().faults.freeze(one_of(random, &REPLICAS)),
+        Mischief::KillReplica => scene.stage.cluster.lock().faults.stop(random.one_of(REPLICAS)),
+        Mischief::FreezeReplica => scene.stage.cluster.lock().faults.freeze(random.one_of(REPLICAS)),
         Mischief::DropWatches => {
-            let server = one_of(random, &[0, 1, 2]);
+            let server = random.one_of([0, 1, 2]);
             scene.stage.cluster.drop_watches(server);
         }
-        Mischief::Cordons => cordon(scene, node, true).await,
-        Mischief::Uncordons => cordon(scene, node, false).await,
+        Mischief::Cordons => person(scene).cordons(node, true).await,
+        Mischief::Uncordons => person(scene).cordons(node, false).await,
         Mischief::Cancels => cancel(scene, node).await,
         Mischief::Halts => {
-            halt(scene, true).await;
+            person(scene).halts(true).await;
             sleep(Duration::from_secs(10 + random.below(120))).await;
-            halt(scene, false).await;
+            person(scene).halts(false).await;
         }
         Mischief::Holds => {
-            hold(scene, node, true).await;
+            person(scene).holds_node(node, true).await;
             sleep(Duration::from_secs(10 + random.below(120))).await;
-            hold(scene, node, false).await;
+            person(scene).holds_node(node, false).await;
         }
         Mischief::Strangers => {
-            let node = one_of(random, &["n1", "n2", "n3", "n9", "no name"]);
+            let node = random.one_of(["n1", "n2", "n3", "n9", "no name"]);
             if let Some(doors) = &scene.stage.doors {
                 doors.stranger(node).await;
             }
@@ -241,12 +232,12 @@ pub(super) async fn heal(scene: &Scene, tidies: bool) {
     for node in NODES {
         scene.kureds.break_reboot(node, false);
         scene.stage.with(|_, inner, _| inner.store.remove(&ObjectKey::pod("default", &format!("stubborn-{node}"))));
-        hold(scene, node, false).await;
-        if scene.is_cordoned_by_person(node) {
-            cordon(scene, node, false).await;
+        person(scene).holds_node(node, false).await;
+        if person(scene).has_cordoned(node) {
+            person(scene).cordons(node, false).await;
         }
     }
-    halt(scene, false).await;
+    person(scene).halts(false).await;
     if tidies && scene.lock().is_some_and(|text| is_strange(scene, &text)) {
         scene.write_lock(PERSON, None);
     }
@@ -278,7 +269,7 @@ fn lock_write(scene: &Scene, random: &mut Random) {
         Fault::HangAfter,
         Fault::Delay(Duration::from_secs(40)),
     ];
-    let fault = one_of(random, &faults);
+    let fault = random.one_of(faults);
     if let Some(doors) = &scene.stage.doors {
         // Few nodes hear go in the time that is left for trouble: whoever does.
         for node in NODES {
@@ -309,7 +300,7 @@ fn stubborn(scene: &Scene, node: &str) {
 }
 
 async fn cut(scene: &Scene, random: &mut Random) {
-    let (server, how) = (one_of(random, &[0, 1, 2]), one_of(random, &[Cut::Refuse, Cut::Hang]));
+    let (server, how) = (random.one_of([0, 1, 2]), random.one_of([Cut::Refuse, Cut::Hang]));
     scene.stage.cluster.cut(server, how);
     sleep(Duration::from_secs(1 + random.below(60))).await;
     scene.stage.cluster.cut(server, Cut::No);
@@ -358,64 +349,11 @@ async fn down(scene: &Scene, seconds: u64) {
     }
 }
 
-fn requests(scene: &Scene) -> (Requests<ShellCalls>, Clock) {
-    let clock = Clock::simulated(scene.stage.cluster.clock().now());
-    let calls = scene.stage.calls(PERSON, vec![2, 1, 0], &clock);
-    (Requests::through(calls, clock.clone(), scene.stage.settings.namespace.clone()), clock)
-}
-
-/// As `kubectl cordon` does it: nothing is written where it is so already.
-async fn cordon(scene: &Scene, node: &'static str, on: bool) {
-    let (_, clock) = requests(scene);
-    let calls = scene.stage.calls(PERSON, vec![2, 1, 0], &clock);
-    let path = format!("/api/v1/nodes/{node}?fieldManager=kubectl-cordon");
-    let body = json!({"spec": {"unschedulable": on.then_some(true)}});
-    while calls.call(http::Method::PATCH, &path, Form::Merge, body.clone()).await.is_err() {
-        sleep(Duration::from_secs(1)).await;
-    }
-}
-
-async fn halt(scene: &Scene, on: bool) {
-    let (requests, _) = requests(scene);
-    let since = plan::stamp(scene.stage.cluster.clock().now());
-    let halt = json!({"by": PERSON, "reason": "wait", "since": since});
-    while requests.halt(on.then_some(&halt)).await.is_err() {
-        sleep(Duration::from_secs(1)).await;
-    }
-}
-
-async fn hold(scene: &Scene, node: &str, on: bool) {
-    let (requests, _) = requests(scene);
-    let since = plan::stamp(scene.stage.cluster.clock().now());
-    let hold = json!({"by": PERSON, "reason": "mine", "since": since});
-    while requests.hold(node, on.then_some(&hold)).await.is_err() {
-        sleep(Duration::from_secs(1)).await;
-    }
+fn person(scene: &Scene) -> Person<'_> {
+    Person::new(&scene.stage, PERSON)
 }
 
 pub(crate) async fn cancel(scene: &Scene, node: &str) {
     let Some(name) = scene.record(node).and_then(|record| record.metadata.name) else { return };
-    let (requests, _) = requests(scene);
-    let word = maint_core::api::record::Word {
-        by: PERSON.to_owned(),
-        at: plan::stamp(scene.stage.cluster.clock().now()),
-        ..Default::default()
-    };
-    while requests.say(&name, maint_engine::request::Field::Cancel, &word, None).await.is_err()
-        && scene.stage.object(&record_key(&name)).is_some()
-    {
-        sleep(Duration::from_secs(1)).await;
-    }
-}
-
-impl Scene {
-    /// Somebody else than maint owns the node's cordon.
-    fn is_cordoned_by_person(&self, node: &str) -> bool {
-        let Some(node) = self.stage.object(&ObjectKey::node(node)) else { return false };
-        let entries = node.at("/metadata/managedFields").and_then(Value::as_array);
-        entries.into_iter().flatten().any(|entry| {
-            entry.at("/manager").and_then(Value::as_str) == Some("kubectl-cordon")
-                && entry.at("/fieldsV1/f:spec/f:unschedulable").is_some()
-        })
-    }
+    person(scene).says_in(&name, Field::Cancel, false).await;
 }

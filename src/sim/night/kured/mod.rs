@@ -27,7 +27,7 @@ pub(crate) use mischief::cancel;
 pub use scenario::{SCENARIOS, Scenario};
 
 use super::doors::Doors;
-use super::{Mailbag, Plan, REPLICAS, Shell, Stage, WARM_UP, begin, replica, seats};
+use super::{Plan, REPLICAS, Shell, Stage, WARM_UP, begin, replica, seats};
 use crate::clock::{Clock, sleep};
 use crate::doubles::kured::settings::Settings as Flags;
 use crate::doubles::shell::kured::Kureds;
@@ -152,18 +152,8 @@ impl Scene {
         for node in wants {
             kureds.require(node, true);
         }
-        let stage = Stage {
-            cluster,
-            world,
-            shell,
-            decoded: Arc::default(),
-            settings: Arc::new(settings),
-            mail: Mailbag::default(),
-            seated: seats.is_some(),
-            plan: plan.clone(),
-            doors: Some(doors),
-            befell: Mutex::default(),
-        };
+        let stage =
+            Stage { seated: seats.is_some(), doors: Some(doors), ..Stage::of(shell, cluster, world, settings, plan) };
         Self { stage: Arc::new(stage), kureds, concurrency, befell: Mutex::default() }
     }
 
@@ -287,11 +277,9 @@ impl Scene {
     pub(crate) async fn live(&self, script: impl Future<Output = ()>) {
         let replicas = async {
             sleep(WARM_UP).await;
-            let [first, second] = REPLICAS.map(|name| replica::supervise(Arc::clone(&self.stage), name));
             tokio::select! {
                 biased;
-                () = first => {}
-                () = second => {}
+                () = self.stage.serve() => {}
                 () = script => {}
             }
         };

@@ -11,8 +11,6 @@ mod scenarios;
 mod seeds;
 mod shells;
 
-pub(crate) use rate::on_the_core;
-
 use super::*;
 
 /// Plays a night with the real client, in a runtime of its own.

@@ -1,0 +1,205 @@
+//! What befalls a round, one thing at a time. Each ends what it began, and counts only where it met something.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use maint_core::config::{Mode, Settings};
+use maint_engine::request::Field;
+use serde_json::Value;
+
+use super::duty::RESTART;
+use super::{LOOK, Shape, is_active, node_of, records};
+use crate::clock::sleep;
+use crate::invariants::views::{boot_id, in_flight, is_cordoned, label, phase};
+use crate::kinds::FaultKind;
+use crate::night::{Person, REPLICAS, Stage, acts};
+use crate::random::Random;
+use crate::store::{ObjectKey, object};
+use crate::world::fixture::{self, METRICS_SERVER};
+
+/// Looks for the moment that a mishap needs before it is given up.
+const LOOKS: usize = 60;
+
+/// Lets one thing after another befall the round for as long as its plan says; then requests go well again.
+pub(super) async fn reign(stage: &Stage, shape: &Shape) {
+    let (clock, mut random) = (stage.cluster.clock(), Random::new(stage.plan.seed ^ 0x5eed_cafe));
+    let end = clock.now() + stage.plan.chaos;
+    loop {
+        sleep(Duration::from_secs(3 + random.below(30))).await;
+        if clock.now() >= end {
+            return stage.cluster.lock().faults.heal();
+        }
+        let Some(kind) = random.pick(&stage.plan.acts) else { continue };
+        if acts::ALL.contains(&kind) {
+            acts::act(stage, kind, &mut random).await;
+        } else {
+            let (node, lasts) =
+                (random.pick(shape.nodes).unwrap_or_default(), Duration::from_secs(5 + random.below(50)));
+            Mishap { stage, kind, node, lasts, person: Person::new(stage, "colleague") }.happens(&mut random).await;
+        }
+    }
+}
+
+struct Mishap<'a> {
+    stage: &'a Stage,
+    kind: FaultKind,
+    node: &'a str,
+    lasts: Duration,
+    person: Person<'a>,
+}
+
+impl Mishap<'_> {
+    /// None where it found nothing to befall.
+    async fn happens(&self, random: &mut Random) -> Option<()> {
+        let (stage, node) = (self.stage, self.node);
+        match self.kind {
+            FaultKind::NeverBack => return self.never_back().await,
+            FaultKind::Cordons => return self.cordon().await,
+            FaultKind::EditsSettings => return self.edit(random).await,
+            FaultKind::SameBoot => self.same_boot().await?,
+            FaultKind::NodeReplaced => self.replace_node()?,
+            FaultKind::CopyFails => self.fail_copies(|place| place == node)?,
+            FaultKind::VolumeFaulted => self.fail_copies(|_| true)?,
+            FaultKind::ManagerDies => self.delete_pod("longhorn.io/node", node).await?,
+            FaultKind::PrimaryDies => self.delete_pod("cnpg.io/instanceRole", "primary").await?,
+            FaultKind::MetricsGone => self.delete_pod("k8s-app", METRICS_SERVER).await?,
+            FaultKind::K3sRestarts => stage.with(|world, inner, now| world.restart_k3s(inner, node, RESTART, now)),
+            FaultKind::BootsTwice => {
+                let when = random.one_of(["Verifying", "Settling"]);
+                let record = self.awaited(|record| phase(record) == when).await?;
+                stage.with(|world, inner, now| world.reboot(inner, node_of(&record), self.lasts, now));
+            }
+            FaultKind::ReceiverDown => {
+                let before = stage.mail.refused();
+                stage.mail.set_away(true);
+                if self.awaited(|_| stage.mail.refused() > before).await.is_some() {
+                    stage.befalls(self.kind);
+                }
+                sleep(self.lasts).await;
+                stage.mail.set_away(false);
+                return Some(());
+            }
+            FaultKind::Uncordons => {
+                let record = self.record(|record| self.is_cordoned(node_of(record)))?;
+                self.person.cordons(node_of(&record), false).await;
+            }
+            FaultKind::Cancels => self.person.says_in(object::name(&*self.run()?), Field::Cancel, false).await,
+            FaultKind::DeletesRecord => {
+                let path = format!("/apis/maint.dev/v1alpha1/maintenances/{}", object::name(&*self.run()?));
+                self.person.deletes(&path).await.then_some(())?;
+            }
+            _ => return None,
+        }
+        stage.befalls(self.kind);
+        Some(())
+    }
+
+    fn record(&self, is_meant: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
+        records(self.stage).into_iter().find(|record| is_meant(record))
+    }
+
+    /// The run in flight, else one that waits.
+    fn run(&self) -> Option<Arc<Value>> {
+        self.record(in_flight).or_else(|| self.record(is_active))
+    }
+
+    /// Waits for a record to be so, while one is not over.
+    async fn awaited(&self, is_meant: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
+        for _ in 0..LOOKS {
+            if let Some(record) = self.record(&is_meant) {
+                return Some(record);
+            }
+            self.run()?;
+            sleep(LOOK).await;
+        }
+        None
+    }
+
+    fn is_cordoned(&self, node: &str) -> bool {
+        self.stage.object(&ObjectKey::node(node)).is_some_and(|node| is_cordoned(&node))
+    }
+
+    async fn never_back(&self) -> Option<()> {
+        let is_down = |record: &Value| self.stage.with(|world, _, _| world.is_down(node_of(record)));
+        let record = self.awaited(|record| phase(record) == "Returning" && is_down(record)).await?;
+        self.stage.with(|world, inner, now| world.power_off(inner, node_of(&record), now));
+        self.stage.befalls(self.kind);
+        self.awaited(|record| phase(record) == "Held").await;
+        sleep(self.lasts).await;
+        self.stage.with(|world, _, now| world.power_on(node_of(&record), now));
+        Some(())
+    }
+
+    async fn same_boot(&self) -> Option<()> {
+        let acts = |record: &Value| phase(record) == "Returning" && object::text(record, "/spec/action") == "pod";
+        let before = self.record(acts).map(|record| object::uid(&record).to_owned());
+        self.stage.with(|world, _, _| world.settings().reboot_does_nothing = true);
+        let met = self.awaited(|record| acts(record) && before.as_deref() != Some(object::uid(record))).await;
+        // Its pod has to start first.
+        sleep(2 * LOOK).await;
+        self.stage.with(|world, _, _| world.settings().reboot_does_nothing = false);
+        met.map(drop)
+    }
+
+    async fn cordon(&self) -> Option<()> {
+        (!self.is_cordoned(self.node)).then_some(())?;
+        self.person.cordons(self.node, true).await;
+        self.stage.befalls(self.kind);
+        sleep(self.lasts).await;
+        if self.person.has_cordoned(self.node) {
+            self.person.cordons(self.node, false).await;
+        }
+        Some(())
+    }
+
+    /// The same machine and boot under another uid, without cordon and annotations.
+    fn replace_node(&self) -> Option<()> {
+        let key = ObjectKey::node(node_of(&*self.record(in_flight)?));
+        let old = self.stage.object(&key)?;
+        let address = object::text(&old, "/status/addresses/0/address");
+        let server = label(&old, "node-role.kubernetes.io/etcd").is_some();
+        self.stage.with(|world, inner, now| {
+            (!world.is_down(&key.name) && inner.store.remove(&key)).then_some(())?;
+            inner.store.seed(fixture::node(&key.name, address, server, boot_id(&old), now), now).map(drop)
+        })
+    }
+
+    fn fail_copies(&self, meant: impl Fn(&str) -> bool) -> Option<()> {
+        self.stage.with(|world, _, now| {
+            let mut attached = world.longhorn()?.volumes.values_mut().filter(|volume| volume.attached_to().is_some());
+            attached.any(|volume| volume.fail(&meant, now)).then_some(())
+        })
+    }
+
+    async fn delete_pod(&self, key: &str, value: &str) -> Option<()> {
+        let pod =
+            self.stage.cluster.lock().store.all("", "pods").find(|pod| label(pod, key) == Some(value)).cloned()?;
+        let path = format!("/api/v1/namespaces/{}/pods/{}", object::namespace(&pod), object::name(&pod));
+        self.person.deletes(&path).await.then_some(())
+    }
+
+    async fn edit(&self, random: &mut Random) -> Option<()> {
+        let mut settings = Settings::clone(&self.stage.settings);
+        match random.below(4) {
+            0 => settings.mode = Mode::Observe,
+            1 => settings.windows.clear(),
+            2 => settings.action.pod.enabled = false,
+            _ => (settings.run.drain_timeout_seconds, settings.run.return_timeout_seconds) = (5, 5),
+        }
+        self.run()?;
+        self.stage.befalls(self.kind);
+        self.roll_out(Some(settings));
+        // Long enough for a new process to lead.
+        sleep(Duration::from_secs(45) + self.lasts).await;
+        self.roll_out(None);
+        Some(())
+    }
+
+    /// Settings are read at the start of a process, so new ones replace both.
+    fn roll_out(&self, settings: Option<Settings>) {
+        *self.stage.edited.lock().unwrap_or_else(PoisonError::into_inner) = settings.map(Arc::new);
+        for name in REPLICAS {
+            self.stage.cluster.lock().faults.stop(name);
+        }
+    }
+}

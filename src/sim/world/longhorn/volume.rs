@@ -1,0 +1,189 @@
+//! One volume: where it is attached, and how its copies fail, wait and are rebuilt.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use super::{DrainPolicy, Members, Settings};
+
+/// `status.state`, with the node of the engine.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub(super) enum Attachment {
+    Detached,
+    Attaching(String),
+    Attached(String),
+    Detaching(String),
+}
+
+/// One copy.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub(super) enum Replica {
+    /// Since then.
+    Healthy(Timestamp),
+    /// At that time; with since when it had been healthy, unless it failed in its rebuild.
+    Failed(Timestamp, Option<Timestamp>),
+    /// So many percent are done.
+    Rebuilding(u8),
+}
+
+/// A volume with at most one copy a node.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Volume {
+    pub(super) wanted: usize,
+    pub(super) attachment: Attachment,
+    pub(super) replicas: BTreeMap<String, Replica>,
+    pub(super) degraded_at: Option<Timestamp>,
+    /// A new copy is due, and no node takes it.
+    pub(super) unschedulable: bool,
+}
+
+impl Volume {
+    /// A detached volume with a healthy copy on each of these nodes.
+    #[must_use]
+    pub fn on(nodes: &[&str], now: Timestamp) -> Self {
+        let replicas = nodes.iter().map(|node| ((*node).to_owned(), Replica::Healthy(now))).collect();
+        Self {
+            wanted: nodes.len(),
+            attachment: Attachment::Detached,
+            replicas,
+            degraded_at: None,
+            unschedulable: false,
+        }
+    }
+
+    /// Whether it has all the healthy copies that it shall have.
+    #[must_use]
+    pub fn is_whole(&self) -> bool {
+        self.healthy().count() >= self.wanted
+    }
+
+    /// The node whose pods can use it.
+    #[must_use]
+    pub fn attached_to(&self) -> Option<&str> {
+        self.engine().filter(|_| matches!(self.attachment, Attachment::Attached(_)))
+    }
+
+    /// The copies on the nodes that are meant fail; whether there was one.
+    pub fn fail(&mut self, meant: impl Fn(&str) -> bool, now: Timestamp) -> bool {
+        let (was_whole, mut failed) = (self.is_whole(), false);
+        for (_, replica) in self.replicas.iter_mut().filter(|(node, _)| meant(node)) {
+            *replica = match *replica {
+                Replica::Healthy(since) => Replica::Failed(now, Some(since)),
+                Replica::Rebuilding(_) => Replica::Failed(now, None),
+                Replica::Failed(..) => continue,
+            };
+            failed = true;
+        }
+        // Set on the transition only: a second failure does not prolong the wait.
+        if was_whole && !self.is_whole() {
+            self.degraded_at = Some(now);
+        }
+        failed
+    }
+
+    pub(super) fn engine(&self) -> Option<&str> {
+        match &self.attachment {
+            Attachment::Detached => None,
+            Attachment::Attaching(node) | Attachment::Attached(node) | Attachment::Detaching(node) => Some(node),
+        }
+    }
+
+    pub(super) fn has_copy_on(&self, node: &str) -> bool {
+        self.replicas.contains_key(node)
+    }
+
+    /// Healthy copies on nodes that stay.
+    pub(super) fn safe_copies(&self, members: &Members) -> usize {
+        self.healthy().filter(|node| takes(members, node)).count()
+    }
+
+    /// `status.robustness`
+    pub(super) fn robustness(&self, members: &Members) -> &'static str {
+        match self.attached_to() {
+            _ if self.is_faulted() => "faulted",
+            Some(node) if runs(members, node) && self.is_whole() => "healthy",
+            Some(node) if runs(members, node) => "degraded",
+            _ => "unknown",
+        }
+    }
+
+    fn healthy(&self) -> impl Iterator<Item = &str> {
+        let healthy = self.replicas.iter().filter(|(_, replica)| matches!(replica, Replica::Healthy(_)));
+        healthy.map(|(node, _)| node.as_str())
+    }
+
+    fn is_faulted(&self) -> bool {
+        self.healthy().next().is_none()
+    }
+
+    /// One step towards being whole and attached to the node of its pod.
+    pub(super) fn advance(&mut self, claim: Option<&str>, members: &Members, settings: Settings, now: Timestamp) {
+        match self.attachment.clone() {
+            Attachment::Detached if self.is_faulted() => self.salvage(members),
+            Attachment::Detached => {
+                let served = self.healthy().any(|node| runs(members, node));
+                if let Some(node) = claim.filter(|node| served && runs(members, node)) {
+                    self.attachment = Attachment::Attaching(node.to_owned());
+                }
+            }
+            Attachment::Attaching(node) => {
+                self.attachment = Attachment::Attached(node);
+                self.fail(|node| !runs(members, node), now);
+            }
+            Attachment::Attached(node) if claim != Some(&node) || self.is_faulted() => {
+                self.attachment = Attachment::Detaching(node);
+                for replica in self.replicas.values_mut().filter(|one| matches!(one, Replica::Rebuilding(_))) {
+                    *replica = Replica::Failed(now, None);
+                }
+            }
+            Attachment::Attached(node) => {
+                if !self.fail(|node| !runs(members, node), now) && runs(members, &node) {
+                    self.rebuild(members, settings, now);
+                }
+            }
+            Attachment::Detaching(_) => self.attachment = Attachment::Detached,
+        }
+    }
+
+    /// `auto-salvage`: the copy that failed last has the data, once its node is back.
+    fn salvage(&mut self, members: &Members) {
+        let had_data = self.replicas.iter().filter_map(|(node, replica)| match replica {
+            Replica::Failed(at, Some(since)) => Some((*at, runs(members, node), node.clone(), *since)),
+            _ => None,
+        });
+        if let Some((_, true, node, since)) = had_data.max() {
+            self.replicas.insert(node, Replica::Healthy(since));
+        }
+    }
+
+    /// One copy at a time: a failed one is used again as soon as its node takes it, a new one is made after the wait.
+    fn rebuild(&mut self, members: &Members, settings: Settings, now: Timestamp) {
+        self.unschedulable = false;
+        for replica in self.replicas.values_mut() {
+            if let Replica::Rebuilding(done) = *replica {
+                let done = done.saturating_add(settings.rebuild_step);
+                *replica = if done < 100 { Replica::Rebuilding(done) } else { Replica::Healthy(now) };
+                return;
+            }
+        }
+        let stays = |node: &str| settings.policy != DrainPolicy::BlockForEviction || takes(members, node);
+        if self.healthy().filter(|node| stays(node)).count() >= self.wanted {
+            return self.replicas.retain(|node, replica| matches!(replica, Replica::Healthy(_)) && stays(node));
+        }
+        let failed =
+            || self.replicas.iter().filter(|(_, one)| matches!(one, Replica::Failed(..))).map(|(node, _)| node);
+        let waits = failed().next().is_some() && self.degraded_at.is_some_and(|at| now < at + settings.replenishment);
+        let free = members.keys().filter(|node| !waits && !self.has_copy_on(node));
+        let place = failed().chain(free).find(|node| takes(members, node)).cloned();
+        self.unschedulable = place.is_none() && !waits;
+        self.replicas.extend(place.map(|node| (node, Replica::Rebuilding(0))));
+    }
+}
+
+fn runs(members: &Members, node: &str) -> bool {
+    members.get(node).is_some_and(|member| member.runs())
+}
+
+fn takes(members: &Members, node: &str) -> bool {
+    members.get(node).is_some_and(|member| member.takes_copies())
+}

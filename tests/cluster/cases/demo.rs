@@ -1,0 +1,55 @@
+//! The real kubectl against the cluster that `maint demo --serve` plays.
+
+use std::process::Stdio;
+use std::sync::Arc;
+
+use anyhow::{Context, Result, ensure};
+use tokio::io::{AsyncBufReadExt as _, BufReader};
+use tokio::process::Command;
+
+use super::{Case, case};
+use crate::harness::Cluster;
+
+/// What is typed, in this order, and a part of what it must print, blanks apart.
+const TYPED: &[(&str, &str)] = &[
+    ("get nodes,maintenances", "node/n1 Ready control-plane,etcd"),
+    ("get mnt", "n2 reboot Succeeded Proven"),
+    ("get pods -A -o wide", "1/1 Running"),
+    ("describe node n1", "Unschedulable: false"),
+    ("describe maintenances", "Outcome: Proven"),
+    ("cordon n2", "node/n2 cordoned"),
+    ("get node n2", "n2 Ready,SchedulingDisabled"),
+    ("drain n2 --ignore-daemonsets --timeout 60s", "node/n2 drained"),
+    ("uncordon n2", "node/n2 uncordoned"),
+];
+
+pub fn cases() -> Vec<Case> {
+    vec![case("demo::kubectl_works_on_it", kubectl_works_on_it)]
+}
+
+async fn kubectl_works_on_it(cluster: Arc<Cluster>) -> Result<()> {
+    let home = tempfile::tempdir()?;
+    let mut demo = Command::new(env!("CARGO_BIN_EXE_maint"))
+        .args(["demo", "--speed", "100000", "--scenario", "smooth", "--serve"])
+        .env("TMPDIR", home.path())
+        .stdout(Stdio::piped())
+        .kill_on_drop(true)
+        .spawn()?;
+    let (mut lines, mut told) = (BufReader::new(demo.stdout.take().context("its output")?).lines(), String::new());
+    while !told.split_once("KUBECONFIG=").is_some_and(|(_, rest)| rest.contains("Ctrl-C ends it")) {
+        told += &lines.next_line().await?.with_context(|| format!("the demo ended: {told}"))?;
+        told.push('\n');
+    }
+    let kubeconfig = told.split_whitespace().find_map(|word| word.strip_prefix("KUBECONFIG=")).context("no path")?;
+    for (typed, wanted) in TYPED {
+        let mut kubectl = Command::new(cluster.kubectl());
+        kubectl.args(typed.split(' ')).env_clear().env("KUBECONFIG", kubeconfig).env("HOME", home.path());
+        let output = kubectl.kill_on_drop(true).output().await?;
+        let printed = String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
+        ensure!(
+            output.status.success() && printed.contains(wanted),
+            "kubectl {typed} does not say `{wanted}`: {output:?}"
+        );
+    }
+    Ok(())
+}
