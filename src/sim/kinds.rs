@@ -19,6 +19,12 @@ impl Family {
     /// All of them.
     pub const ALL: &[Self] = &[Self::Plain, Self::Drains, Self::Kured, Self::Rounds];
 
+    /// The one of a name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<Self> {
+        Self::ALL.iter().copied().find(|family| family.name() == name)
+    }
+
     /// Its name.
     #[must_use]
     pub const fn name(self) -> &'static str {

@@ -6,7 +6,9 @@ mod tell;
 mod work;
 
 use clap::Args;
+use clap::builder::PossibleValuesParser;
 use maint_engine::client::install_crypto_provider;
+use maint_sim::kinds::Family;
 use maint_sim::night::Shell;
 use maint_sim::sweep::{self, Drawn};
 
@@ -34,6 +36,9 @@ pub struct Sim {
     /// Nights at a time; as many as there are cores, unless said
     #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=1024))]
     jobs: Option<u16>,
+    /// Only nights of one family; else the seed draws it
+    #[arg(long, value_name = "NAME", value_parser = PossibleValuesParser::new(Family::ALL.iter().map(|one| one.name())))]
+    family: Option<String>,
     /// Reach the cluster through the real client, HTTP and JSON: slower, and nothing is left out
     #[arg(long)]
     api_shell: bool,
@@ -52,7 +57,8 @@ impl Sim {
         };
         let shell = if self.api_shell { Shell::Api } else { Shell::Typed };
         let jobs = self.jobs.map_or_else(|| std::thread::available_parallelism().map_or(1, usize::from), usize::from);
-        let work = Work { shell, first: self.seed, last, jobs, tells: self.nights == 1 };
+        let family = self.family.as_deref().and_then(Family::named);
+        let work = Work { shell, family, first: self.seed, last, jobs, tells: self.nights == 1 };
         let mut worked = work.run().await?;
         if !worked.interrupted {
             worked.shrink(shell).await?;
@@ -76,8 +82,8 @@ fn exit(worked: &Worked) -> Exit {
 }
 
 /// Plays one night; how long that took the thread that did it.
-fn play(shell: Shell, seed: u64, tell: bool) -> std::io::Result<(sweep::Outcome, std::time::Duration)> {
+fn play(work: &Work, seed: u64) -> std::io::Result<(sweep::Outcome, std::time::Duration)> {
     let watch = work::Stopwatch::start();
-    let outcome = sweep::play(shell, &Drawn::of(seed), tell)?;
+    let outcome = sweep::play(work.shell, &Drawn::within(work.family, seed), work.tells)?;
     Ok((outcome, watch.read()))
 }

@@ -25,7 +25,8 @@ const fn shell(shell: Shell) -> &'static str {
 /// The command that plays a night again and tells it.
 fn again(work: &Work, seed: u64) -> String {
     let flag = if work.shell == Shell::Api { " --api-shell" } else { "" };
-    format!("maint sim --nights 1 --seed {seed}{flag}")
+    let family = work.family.map(|family| format!(" --family {}", family.name())).unwrap_or_default();
+    format!("maint sim --nights 1 --seed {seed}{family}{flag}")
 }
 
 fn names_of(drawn: &Drawn) -> String {
@@ -62,6 +63,8 @@ pub fn text(work: &Work, worked: &Worked) -> String {
     }
     let _ = writeln!(text, "figure sim.nights_per_second_core {:.1} 1/s", worked.rate());
     let _ = writeln!(text, "figure sim.fault_kinds {} count", tally.hits.len());
+    let fewest = FaultKind::ALL.iter().map(|kind| tally.hits.get(kind).copied().unwrap_or(0)).min();
+    let _ = writeln!(text, "figure sim.fewest_hits_of_a_kind {} count", fewest.unwrap_or(0));
     let _ = writeln!(text, "figure sim.violations {} count", tally.violations());
     text
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use maint_core::jiff::Timestamp;
 use maint_engine::runtime::Clock;
+use maint_sim::kinds::Family;
 use maint_sim::night::Shell;
 use maint_sim::sweep::{self, Outcome, Shrunk, Tally};
 use tokio::sync::mpsc;
@@ -27,6 +28,8 @@ const PROGRESS: u64 = 25;
 pub struct Work {
     /// How the cluster is reached.
     pub shell: Shell,
+    /// The one family that is played; none for all.
+    pub family: Option<Family>,
     /// The first seed.
     pub first: u64,
     /// The last one.
@@ -109,7 +112,7 @@ impl Work {
             if seed > self.last || seed < self.first {
                 break;
             }
-            if sender.blocking_send(play(self.shell, seed, self.tells)?).is_err() {
+            if sender.blocking_send(play(self, seed)?).is_err() {
                 break;
             }
         }

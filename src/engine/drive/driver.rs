@@ -233,6 +233,12 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
         Turn::WaitUntil(step.wake_at.min(self.clock.now().saturating_add(hot).unwrap_or(jiff::Timestamp::MAX)))
     }
 
+    /// Whether a deleted record still has something to tell: its outbox would go with its finalizer.
+    fn would_go_untold(&self, record: &Maintenance) -> bool {
+        record.metadata.deletion_timestamp.is_some()
+            && !self.outbox.is_settled(record.status.as_ref(), self.clock.now())
+    }
+
     /// When the numbers of a drain are to be written that do not have to be written yet: a second after the last write.
     fn write_later(&self, record: &Maintenance, step: &Step, last_write: Option<Instant>) -> Option<jiff::Timestamp> {
         let ago = self.clock.instant().duration_since(last_write?);
@@ -257,6 +263,10 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
         self.evictions.ask(evictions.unwrap_or_default(), until, &self.clock);
         self.nudges.wait_for(step.awaits.as_ref());
         for act in &step.acts {
+            if *act == Act::RemoveFinalizer && self.would_go_untold(record) {
+                // A delivery wakes it sooner.
+                return Some(Turn::Retry);
+            }
             tracing::info!(record = self.name, node = record.spec.node_name, act = act.as_str(), "Acting");
             if matches!(act, Act::Evict(_)) {
                 continue;

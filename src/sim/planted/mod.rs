@@ -81,7 +81,7 @@ impl Nights {
             "slow" => Self::Slow(name),
             "kured" => Self::Kured(name),
             "kured-by-chance" => Self::KuredChance,
-            "sweep" => Self::Sweep(*Family::ALL.iter().find(|family| family.name() == name)?),
+            "sweep" => Self::Sweep(Family::named(name)?),
             _ => return None,
         })
     }

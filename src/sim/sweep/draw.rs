@@ -12,9 +12,6 @@ use crate::night::troubles::{Trouble, distinct};
 use crate::night::{Plan, SCENARIOS, Scenario, acts};
 use crate::random::Random;
 
-/// Of a hundred nights, those that are plain, those whose drain is hard, and kured's; rounds have the rest. The last two
-/// are few since they are long.
-const SHARES: (u64, u64, u64) = (52, 30, 10);
 /// A kind is there in so many of a thousand nights that can have it.
 const SWARM: u32 = 330;
 /// Kinds that end a run at its deadline are there less often: they hide what comes later in a run.
@@ -39,25 +36,30 @@ impl Drawn {
     /// The night of a seed.
     #[must_use]
     pub fn of(seed: u64) -> Self {
-        let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x0051_3a11);
-        let share = random.below(100);
-        let mut name_of = |names: &[&'static str]| random.pick(names).unwrap_or_default();
-        let (family, scenario) = if share < SHARES.0 {
-            (Family::Plain, name_of(&SCENARIOS.iter().map(|scenario| scenario.name).collect::<Vec<_>>()))
-        } else if share < SHARES.0 + SHARES.1 {
-            (Family::Drains, name_of(DRAINED))
-        } else if share < SHARES.0 + SHARES.1 + SHARES.2 {
-            return Self::with_kured(seed);
-        } else {
-            (Family::Rounds, Family::Rounds.name())
-        };
-        Self { seed, family, scenario, kinds: swarm(family, &mut random) }
+        Self::within(None, seed)
     }
 
-    /// kured's night of a seed, whichever family that seed would draw.
+    /// The same in one family, whichever the seed would draw.
     #[must_use]
-    pub fn with_kured(seed: u64) -> Self {
-        Self { seed, family: Family::Kured, scenario: Family::Kured.name(), kinds: Chaos::of(seed).faults() }
+    pub fn within(family: Option<Family>, seed: u64) -> Self {
+        let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x0051_3a11);
+        // Of a hundred nights. Those of kured and rounds are few since they are long.
+        let family = family.unwrap_or(match random.below(100) {
+            ..52 => Family::Plain,
+            52..82 => Family::Drains,
+            82..92 => Family::Kured,
+            _ => Family::Rounds,
+        });
+        let scenario = match family {
+            Family::Plain => random.pick(&SCENARIOS.iter().map(|scenario| scenario.name).collect::<Vec<_>>()),
+            Family::Drains => random.pick(DRAINED),
+            Family::Kured | Family::Rounds => None,
+        };
+        let kinds = match family {
+            Family::Kured => Chaos::of(seed).faults(),
+            _ => swarm(family, &mut random),
+        };
+        Self { seed, family, scenario: scenario.unwrap_or(family.name()), kinds }
     }
 
     /// The same night without a kind of trouble.
@@ -103,7 +105,7 @@ impl Drawn {
         let chances = Chances::drawn(4, || random.one_of([1, 1, 3, 8])).only(|kind| self.kinds.contains(&kind));
         let of_requests = |kind: FaultKind| chances.only(|one| one == kind) != Chances::default();
         let acts = self.kinds.iter().copied().filter(|kind| !of_requests(*kind)).collect();
-        let chaos = Duration::from_secs(90 + random.below(240));
+        let chaos = Duration::from_secs(120 + random.below(300));
         (shape, Plan { seed: self.seed, chances, acts, chaos, ..Plan::default() })
     }
 

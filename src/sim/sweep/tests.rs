@@ -23,6 +23,28 @@ fn nights_of_all_families_break_nothing_and_meet_every_kind() {
     assert!(FaultKind::ALL.len() >= 40);
 }
 
+/// Nights that once went wrong, and how. A seed stays its night only while the service sends the same requests, so each bug
+/// has a test of its own as well.
+const CORPUS: &[(Family, u64, &str)] = &[
+    (Family::Kured, 90, "it did not come to rest"),
+    (Family::Kured, 514, "a cordon that stayed for a hold was not told"),
+    (Family::Kured, 1564, "kured dropped our mark from its list of locks, and our entries stayed"),
+    (Family::Kured, 1659, "somebody uncordoned between a look and its eviction"),
+    (Family::Rounds, 35, "a spare copy was taken for one that has no place to move to"),
+    (Family::Rounds, 159, "the same, after one back-out"),
+    (Family::Rounds, 130, "a deleted record took its last message with it"),
+    (Family::Rounds, 246, "the same"),
+];
+
+#[test]
+fn the_corpus_of_past_failures_stays_clean() {
+    for (family, seed, once) in CORPUS {
+        let outcome = play(Shell::Typed, &Drawn::within(Some(*family), *seed), false).expect("a runtime");
+        assert_eq!(outcome.wrongs, Vec::new(), "{family:?} {seed}, once: {once}\n{}", outcome.story);
+    }
+    println!("figure sim.corpus {} nights", CORPUS.len());
+}
+
 /// The checks find the same in both shells. Runs need not end alike: a fault befalls the n-th request, and the real client
 /// sends those of one instant in another order.
 #[test]

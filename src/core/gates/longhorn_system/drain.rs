@@ -122,7 +122,13 @@ fn evictions(
         held.iter().filter(|(_, _, all)| all_go || !others(system, all).any(|one| is_counted(system, one))).collect();
     let Some((_, first, _)) = moving.first() else { return };
     let target = system.input.target;
-    let stuck = moving.iter().find(|(volume, _, all)| !has_place(system, volume, all));
+    // A copy beyond the number wanted, as an eviction that was called off leaves one, is deleted and needs no place
+    // (longhorn-manager, `cleanupExtraHealthyReplicas`).
+    let is_spare = |volume: &Volume, all: &[&Replica]| {
+        let counted = others(system, all).filter(|one| is_counted(system, one)).count();
+        i64::try_from(counted).is_ok_and(|counted| counted >= volume.number_of_replicas.max(1))
+    };
+    let stuck = moving.iter().find(|(volume, _, all)| !is_spare(volume, all) && !has_place(system, volume, all));
     if let Some((_, replica, _)) = stuck.filter(|_| drains) {
         let name = &replica.metadata.name;
         let message = format!(

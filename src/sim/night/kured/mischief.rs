@@ -169,9 +169,22 @@ fn may_write_lock(scene: &Scene) -> bool {
     scene.lock().is_none_or(|text| !text.contains("nodeID"))
 }
 
+/// A kured has the lock for a minute of a night: what is aimed at that waits for it, for five minutes at most.
+async fn until_a_kured_locks(scene: &Scene) {
+    for _ in 0..150 {
+        if NODES.into_iter().any(|node| scene.names(node)) {
+            return;
+        }
+        sleep(Duration::from_secs(2)).await;
+    }
+}
+
 /// Does it.
 pub(super) async fn act(scene: &Scene, kind: Mischief, random: &mut Random) {
     let node = random.one_of(NODES);
+    if kind == Mischief::KillHolder {
+        until_a_kured_locks(scene).await;
+    }
     scene.tally(kind);
     if happens_at_once(scene, kind, node) {
         scene.stage.cluster.lock().happened(kind.kind());
@@ -183,7 +196,10 @@ pub(super) async fn act(scene: &Scene, kind: Mischief, random: &mut Random) {
                 scene.kureds.kill(holder);
             }
         }
-        Mischief::LockWrite => lock_write(scene, random),
+        Mischief::LockWrite => {
+            lock_write(scene, random);
+            until_a_kured_locks(scene).await;
+        }
         Mischief::DrainFails => stubborn(scene, NODES.into_iter().find(|node| scene.names(node)).unwrap_or(node)),
         Mischief::CommandFails => scene.kureds.break_reboot(node, random.below(3) > 0),
         Mischief::CutServer => cut(scene, random).await,

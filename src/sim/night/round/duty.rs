@@ -3,13 +3,13 @@
 use std::convert::Infallible;
 use std::time::Duration;
 
-use maint_core::api::{Trigger, names};
+use maint_core::api::{Reason, Trigger, names};
 use maint_engine::request::Field;
 use serde_json::{Value, json};
 
 use super::{LOOK, Shape, Wish, end, is_active, next_wanted, node_of, records};
 use crate::clock::sleep;
-use crate::invariants::views::phase;
+use crate::invariants::views::{label, phase};
 use crate::night::{Person, Stage};
 use crate::store::object::At as _;
 use crate::store::{ObjectKey, object};
@@ -50,8 +50,9 @@ impl<'a> Duty<'a> {
         while next_wanted(self.shape, &records(self.stage)).is_some() || !end::left(self.stage, self.shape).is_empty() {
             let records = records(self.stage);
             // After a run that went wrong the window begins no other, and a wish may have gone with its record.
-            let went_wrong =
-                |record: &Value| matches!(phase(record), "Held" | "Failed" | "Cancelled") || is_refused(record);
+            let went_wrong = |record: &Value| {
+                matches!(phase(record), "Held" | "Failed" | "Cancelled") || is_blocked(record, "/gate", "window")
+            };
             let idle = !records.iter().any(|record| is_active(record));
             if self.unattended && (idle || records.iter().any(|record| went_wrong(record))) {
                 self.unattended = false;
@@ -69,6 +70,9 @@ impl<'a> Duty<'a> {
         let (name, now) = (object::name(record), self.stage.cluster.clock().now());
         let held_long = || object::time(record, "/status/heldAt").is_some_and(|at| now > at + PATIENCE);
         let says = |field, accept| self.person.says_in(name, field, accept);
+        if is_active(record) && is_blocked(record, "/reason", Reason::CoreDNSReplicasColocated.as_str()) {
+            self.spreads_dns().await;
+        }
         match (phase(record), object::text(record, "/status/outcome")) {
             ("Pending", _) if !self.unattended && object::text(record, "/spec/trigger") != Trigger::Manual.as_str() => {
                 says(Field::Cancel, false).await;
@@ -76,6 +80,17 @@ impl<'a> Duty<'a> {
             ("Held", "NodeDidNotReboot" | "ActionFailed") => says(Field::Cancel, true).await,
             ("Held", _) if held_long() => says(Field::Resume, false).await,
             _ => {}
+        }
+    }
+
+    /// Nothing moves a pod that runs: of two on one node, one is deleted.
+    async fn spreads_dns(&self) {
+        let pods: Vec<_> = self.stage.cluster.lock().store.all("", "pods").cloned().collect();
+        let dns = pods.iter().filter(|pod| label(pod, "k8s-app") == Some("kube-dns") && object::is_true(pod, "Ready"));
+        if let [one, other] = dns.collect::<Vec<_>>()[..]
+            && node_of(one) == node_of(other)
+        {
+            self.person.deletes(&format!("/api/v1/namespaces/kube-system/pods/{}", object::name(one))).await;
         }
     }
 
@@ -114,8 +129,8 @@ impl<'a> Duty<'a> {
     }
 }
 
-/// Whether a wish says that this window will not begin it.
-fn is_refused(record: &Value) -> bool {
+/// Whether a record says that it is blocked, by a finding with this in a field.
+fn is_blocked(record: &Value, field: &str, value: &str) -> bool {
     let mut findings = record.at("/status/findings").and_then(Value::as_array).into_iter().flatten();
-    findings.any(|one| object::text(one, "/gate") == "window" && object::text(one, "/status") == "block")
+    findings.any(|one| object::text(one, field) == value && object::text(one, "/status") == "block")
 }

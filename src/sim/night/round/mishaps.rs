@@ -25,7 +25,7 @@ pub(super) async fn reign(stage: &Stage, shape: &Shape) {
     let (clock, mut random) = (stage.cluster.clock(), Random::new(stage.plan.seed ^ 0x5eed_cafe));
     let end = clock.now() + stage.plan.chaos;
     loop {
-        sleep(Duration::from_secs(3 + random.below(30))).await;
+        sleep(Duration::from_secs(1 + random.below(20))).await;
         if clock.now() >= end {
             return stage.cluster.lock().faults.heal();
         }
@@ -57,7 +57,7 @@ impl Mishap<'_> {
             FaultKind::Cordons => return self.cordon().await,
             FaultKind::EditsSettings => return self.edit(random).await,
             FaultKind::SameBoot => self.same_boot().await?,
-            FaultKind::NodeReplaced => self.replace_node()?,
+            FaultKind::NodeReplaced => self.replace_node(node_of(&*self.awaited(in_flight).await?))?,
             FaultKind::CopyFails => self.fail_copies(|place| place == node)?,
             FaultKind::VolumeFaulted => self.fail_copies(|_| true)?,
             FaultKind::ManagerDies => self.delete_pod("longhorn.io/node", node).await?,
@@ -153,8 +153,8 @@ impl Mishap<'_> {
     }
 
     /// The same machine and boot under another uid, without cordon and annotations.
-    fn replace_node(&self) -> Option<()> {
-        let key = ObjectKey::node(node_of(&*self.record(in_flight)?));
+    fn replace_node(&self, node: &str) -> Option<()> {
+        let key = ObjectKey::node(node);
         let old = self.stage.object(&key)?;
         let address = object::text(&old, "/status/addresses/0/address");
         let server = label(&old, "node-role.kubernetes.io/etcd").is_some();

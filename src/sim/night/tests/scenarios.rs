@@ -75,3 +75,20 @@ fn one_night_can_be_read() {
     println!("{}\n{}", night.log().join("\n"), story(&night));
     assert!(night.violations.is_empty(), "{:#?}", night.violations);
 }
+
+#[test]
+fn a_record_that_is_deleted_in_flight_goes_only_when_its_end_is_told() {
+    async fn script(stage: &Stage) {
+        let person = Person::new(stage, "person");
+        person.asks("reboot", "pod", false).await;
+        stage.until_phase(&["Settling"]).await;
+        stage.mail.set_away(true);
+        assert!(person.deletes(&format!("/apis/maint.dev/v1alpha1/maintenances/{RECORD}")).await);
+        sleep(Duration::from_secs(60)).await;
+        stage.mail.set_away(false);
+    }
+    let scenario = Scenario { script: |stage| Box::pin(script(stage)), ..scenario::WELL };
+    let night = night(&scenario, &Plan { seed: 1, ..Plan::default() });
+    assert!(night.history.mail.iter().any(|(_, text)| text.starts_with("n1 is done")), "{:#?}", night.history.mail);
+    assert_eq!((night.record, night.violations), (None, Vec::new()));
+}

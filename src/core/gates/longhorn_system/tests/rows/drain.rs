@@ -112,6 +112,17 @@ pub(super) const DRAIN: &[Row] = &[
         "the cordon of worker2 makes Longhorn move 3 replicas away (node-drain-policy is block-for-eviction)",
     ),
     (
+        "block-for-eviction where the copy is one too many",
+        |w| {
+            setting(w, "node-drain-policy", "block-for-eviction");
+            w.of(SourceId::LonghornVolumes).iter_mut().for_each(|one| one["spec"]["numberOfReplicas"] = json!(2));
+        },
+        start,
+        WARN,
+        Reason::LonghornCordonMovesReplicas,
+        "the cordon of worker2 makes Longhorn move 3 replicas away (node-drain-policy is block-for-eviction)",
+    ),
+    (
         "block-for-eviction where copies may share a node",
         |w| {
             setting(w, "node-drain-policy", "block-for-eviction");
