@@ -17,6 +17,7 @@ mod doctor;
 mod drain_limit;
 mod explain;
 mod live;
+mod pictures;
 mod plan;
 mod post_check;
 mod sick;

@@ -41,6 +41,7 @@ runbooks! {
     TargetCordonedByOther,
     CordonRemoved,
     NodeDidNotReboot,
+    NodeAddressChanged,
     NodeNotReady,
     NodeLeaseStale,
     NodeUnderPressure,

@@ -70,6 +70,8 @@ names! {
         CordonRemoved = "CordonRemoved",
         /// The node came back with the boot ID it had.
         NodeDidNotReboot = "NodeDidNotReboot",
+        /// The node came back without an address that it had.
+        NodeAddressChanged = "NodeAddressChanged",
 
         // nodes-ready
         /// Another node is not Ready.

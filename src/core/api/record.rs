@@ -276,6 +276,9 @@ pub struct NodeRecord {
     /// Kernel after the return.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub kernel_after: String,
+    /// Internal and external IP addresses at the start.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub addresses_before: Vec<String>,
     /// Somebody else had cordoned it when a manual run began: that cordon stays.
     pub was_unschedulable: bool,
     /// `namespace/name` of the DaemonSets that had a Ready pod there at the start, the first 100.

@@ -21,6 +21,8 @@ pub struct Node {
     pub kernel_version: String,
     /// `status.addresses` of type InternalIP.
     pub internal_ips: Vec<String>,
+    /// `status.addresses` of type ExternalIP.
+    pub external_ips: Vec<String>,
     /// `spec.podCIDRs`: what its pods may have addresses of, one a family; empty where nobody gives node CIDRs.
     pub pod_cidrs: Vec<String>,
     /// The manager that owns `spec.unschedulable` (`metadata.managedFields`), if the document shows it.
@@ -44,6 +46,12 @@ impl Node {
     #[must_use]
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind == kind)
+    }
+
+    /// Its internal and external IP addresses.
+    #[must_use]
+    pub fn addresses(&self) -> Vec<String> {
+        [self.internal_ips.as_slice(), self.external_ips.as_slice()].concat()
     }
 
     /// Whether it is cordoned, by the field or by the taint that the controllers keep beside it.
@@ -89,7 +97,8 @@ impl Source for Node {
             conditions: Condition::list(&status)?,
             boot_id: info.str("bootID")?.to_owned(),
             kernel_version: info.optional_str("kernelVersion")?.unwrap_or_default().to_owned(),
-            internal_ips: internal_ips(&status)?,
+            internal_ips: addresses(&status, "InternalIP")?,
+            external_ips: addresses(&status, "ExternalIP")?,
             pod_cidrs: spec.strings("podCIDRs")?,
             unschedulable_manager: unschedulable_manager(&root.object("metadata")?)?,
         })
@@ -100,10 +109,10 @@ fn taint(entry: &Fields<'_>) -> Result<Taint, Malformed> {
     Ok(Taint { key: entry.str("key")?.to_owned(), effect: entry.str("effect")?.to_owned() })
 }
 
-fn internal_ips(status: &Fields<'_>) -> Result<Vec<String>, Malformed> {
+fn addresses(status: &Fields<'_>, kind: &str) -> Result<Vec<String>, Malformed> {
     let mut found = Vec::new();
     for address in status.objects("addresses")? {
-        if address.str("type")? == "InternalIP" {
+        if address.str("type")? == kind {
             found.push(address.str("address")?.to_owned());
         }
     }

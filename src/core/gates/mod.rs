@@ -151,6 +151,8 @@ pub struct RunContext {
     pub action: Option<Action>,
     /// Boot ID that the act is to replace.
     pub boot_id_before: Option<String>,
+    /// IP addresses that the node had at the start.
+    pub addresses_before: Vec<String>,
     /// The node was cordoned by somebody else when a manual run began.
     pub was_unschedulable: bool,
     /// When the node came back, once it has.

@@ -22,6 +22,7 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::TargetCordonedByOther,
         Reason::CordonRemoved,
         Reason::NodeDidNotReboot,
+        Reason::NodeAddressChanged,
     ],
     default_policy: Policy::Require,
     doc: "the node itself: Ready, not cordoned by someone else, still ours at hand-over",
@@ -62,6 +63,7 @@ fn check(input: &GateInput<'_>) -> Finding {
             }
             let boot = if input.scope.reboots { ", with a new boot ID" } else { "" };
             rebooted(input, &mut draft, node);
+            addresses(input, &mut draft, node);
             draft.finish(format!("node {name} is Ready and its kubelet reports{boot}"))
         }
     }
@@ -214,6 +216,21 @@ fn rebooted(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
         let message = format!("node {name} did not reboot: its boot ID is still {before}");
         draft.block(Reason::NodeDidNotReboot, message, evidence(before, &format!("another one than {before}")));
     }
+}
+
+/// A lost address explains a tunnel or a member that does not come back (k3s#519, k3s#1170). Alone it only warns: where
+/// addresses are leased it is no fault, and what it breaks is found by the other gates.
+fn addresses(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
+    let Some(run) = input.run else { return };
+    let now = node.addresses();
+    if run.addresses_before.iter().all(|address| now.contains(address)) {
+        return;
+    }
+    let (name, before) = (&node.metadata.name, run.addresses_before.join(", "));
+    let now = if now.is_empty() { "none".to_owned() } else { now.join(", ") };
+    let message = format!("the addresses of node {name} changed from {before} to {now}");
+    let evidence = Evidence::new(format!("Node {name}"), "status.addresses", now, before);
+    draft.warn(Reason::NodeAddressChanged, message, evidence);
 }
 
 /// The run; these moments have no meaning without one.

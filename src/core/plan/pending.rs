@@ -216,6 +216,7 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[crate::api::Finding]) {
     run.status.node = Some(NodeRecord {
         uid: node.metadata.uid.clone(),
         boot_id_before: node.boot_id.clone(),
+        addresses_before: node.addresses(),
         kernel_before: node.kernel_version.clone(),
         // The field alone: the taint follows it. What bears our mark and our name is ours already.
         was_unschedulable: node.unschedulable && !run.is_our_cordon(node),

@@ -246,6 +246,7 @@ impl<'a> Run<'a> {
             term: self.input.term,
             action: self.action().ok(),
             boot_id_before: self.status.node.as_ref().map(|node| node.boot_id_before.clone()),
+            addresses_before: self.status.node.as_ref().map(|node| node.addresses_before.clone()).unwrap_or_default(),
             was_unschedulable: self.was_unschedulable(),
             returned_at: parse_time(self.status.returned_at.as_ref()),
             daemon_sets: self.status.node.as_ref().map(|node| node.daemon_sets.clone()).unwrap_or_default(),

@@ -3,13 +3,13 @@
 use serde_json::{Value, json};
 
 use super::super::RunContext;
-use super::super::storage::spoiling::spoilt;
 use super::super::testing::{
     Case, NODES, ago, good, known, longhorn_healthy, longhorn_volume, node, volume_attachment,
 };
 use super::GATE;
 use crate::api::{Moment, Reason, Status, Strategy};
 use crate::facts::{FailureKind, Observation};
+use crate::gates::mutation::mutations;
 
 struct World {
     case: Case,
@@ -302,7 +302,7 @@ fn no_gap_in_a_blocking_document_makes_it_fine() {
         for index in 0..count {
             let mut world = World::new();
             bend(&mut world);
-            for (deed, document) in spoilt(&world.attachments[index]) {
+            for (deed, document) in mutations(&world.attachments[index]) {
                 let mut world = World::new();
                 bend(&mut world);
                 world.attachments[index] = document;

@@ -1,60 +1,16 @@
 //! Spoils documents path by path: what stops must not become fine because a field is gone or odd.
 
-use serde_json::{Value, json};
+use serde_json::Value;
 
 use super::{Case, World, alerts, known, longhorn};
 use crate::api::{SourceId, Status};
 use crate::facts::Facts;
-use crate::gates::GateSpec;
+use crate::gates::{GateSpec, mutation};
 
-/// Every way to spoil one path of a document: each member and list entry deleted, set to null, and given another
-/// type. The text names the path and the deed: `spec.replicas nulled`.
+/// [`mutation::mutations`] with the paths as findings write them: `spec.replicas nulled`.
 pub(crate) fn mutations(document: &Value) -> Vec<(String, Value)> {
-    let mut pointers = Vec::new();
-    collect(document, "", &mut pointers);
-    let mut all = Vec::new();
-    for pointer in pointers {
-        let told = pointer.trim_start_matches('/').replace('/', ".").replace("~1", "/");
-        for (deed, change) in [("deleted", delete as fn(&mut Value, &str)), ("nulled", null), ("retyped", retype)] {
-            let mut spoilt = document.clone();
-            change(&mut spoilt, &pointer);
-            if spoilt != *document {
-                all.push((format!("{told} {deed}"), spoilt));
-            }
-        }
-    }
-    all
-}
-
-fn collect(value: &Value, at: &str, into: &mut Vec<String>) {
-    let members: Vec<(String, &Value)> = match value {
-        Value::Object(map) => map.iter().map(|(key, value)| (key.replace('/', "~1"), value)).collect(),
-        Value::Array(list) => list.iter().enumerate().map(|(index, value)| (index.to_string(), value)).collect(),
-        _ => vec![],
-    };
-    for (key, member) in members {
-        let pointer = format!("{at}/{key}");
-        collect(member, &pointer, into);
-        into.push(pointer);
-    }
-}
-
-fn delete(document: &mut Value, pointer: &str) {
-    let (parent, key) = pointer.rsplit_once('/').expect("a pointer");
-    match document.pointer_mut(parent).expect("a parent") {
-        Value::Object(map) => drop(map.remove(&key.replace("~1", "/"))),
-        Value::Array(list) => drop(list.remove(key.parse().expect("an index"))),
-        _ => {}
-    }
-}
-
-fn null(document: &mut Value, pointer: &str) {
-    *document.pointer_mut(pointer).expect("a value") = Value::Null;
-}
-
-fn retype(document: &mut Value, pointer: &str) {
-    let value = document.pointer_mut(pointer).expect("a value");
-    *value = if value.is_string() { json!(7) } else { json!("odd") };
+    let dotted = |told: &str| told.trim_start_matches('/').replace('/', ".").replace("~1", "/");
+    mutation::mutations(document).into_iter().map(|(told, spoilt)| (dotted(&told), spoilt)).collect()
 }
 
 /// Spoils every path of every document that a gate reads, one at a time, in a world where the gate blocks; `shape`
@@ -127,6 +83,8 @@ fn list_anew(facts: &mut Facts, source: SourceId, documents: &[Value]) {
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]

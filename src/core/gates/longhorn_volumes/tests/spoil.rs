@@ -1,8 +1,8 @@
 //! No gap in a blocking cluster makes it fine: each path of each document is deleted, nulled and retyped in turn.
 
-use super::super::super::storage::spoiling::spoilt;
 use super::*;
 use crate::facts::{Facts, Item, Listed, Observation, Source};
+use crate::gates::mutation::mutations;
 
 /// What may go without a stop: the row, how what was done ends, and why that is right.
 const ALLOWED: &[(&str, &[&str], &str)] = &[
@@ -75,7 +75,7 @@ fn no_gap_makes_a_blocking_cluster_fine() {
         for (kind, documents, put) in KINDS {
             let mine = documents(&world).iter().enumerate().filter(|(_, one)| concerns(kind, one, &volume));
             for (index, document) in mine {
-                for (deed, changed) in spoilt(document) {
+                for (deed, changed) in mutations(document) {
                     put(&mut case.facts, index, &changed);
                     asked += 1;
                     if !case.ask(&GATE).stops() && !allowed(name, &deed) {
