@@ -322,7 +322,7 @@ fn find(api_version: &str, kind: &str) -> Option<&'static SourceSpec> {
 }
 
 /// kubectl's short names of what is read.
-const SHORT_NAMES: [(&str, &str); 11] = [
+const SHORT_NAMES: [(&str, &str); 12] = [
     ("cm", "configmaps"),
     ("crd", "customresourcedefinitions"),
     ("crds", "customresourcedefinitions"),
@@ -332,6 +332,7 @@ const SHORT_NAMES: [(&str, &str); 11] = [
     ("no", "nodes"),
     ("pdb", "poddisruptionbudgets"),
     ("po", "pods"),
+    ("pv", "persistentvolumes"),
     ("rs", "replicasets"),
     ("sts", "statefulsets"),
 ];

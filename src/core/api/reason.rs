@@ -210,6 +210,14 @@ names! {
         PodPinnedToNode = "PodPinnedToNode",
         /// A pod that may take longer to end than the drain may take.
         GraceTooLong = "GraceTooLong",
+        /// A pod of the node fits on no other one.
+        NoRoomElsewhere = "NoRoomElsewhere",
+        /// A Job that should not be cut short runs on the node.
+        JobRunningOnTarget = "JobRunningOnTarget",
+        /// All backends of a webhook that fails closed are on the node.
+        WebhookOnlyOnTarget = "WebhookOnlyOnTarget",
+        /// All Ready pods of an identity provider are on the node.
+        IdentityProviderOnlyOnTarget = "IdentityProviderOnlyOnTarget",
         /// A pod is still on the drained node.
         PodsRemaining = "PodsRemaining",
         /// A DaemonSet that had a Ready pod here at the start has none.

@@ -55,6 +55,18 @@ names! {
         CnpgClusters = "cnpg-clusters",
         /// The pods of CloudNativePG, on all nodes. Read only where there is a cluster.
         CnpgPods = "cnpg-pods",
+        /// PersistentVolumes. Read only where a pod of the target has a claim.
+        PersistentVolumes = "persistent-volumes",
+        /// ValidatingWebhookConfigurations.
+        ValidatingWebhooks = "validating-webhooks",
+        /// MutatingWebhookConfigurations.
+        MutatingWebhooks = "mutating-webhooks",
+        /// EndpointSlices of webhooks that fail closed and may run on the target.
+        WebhookEndpoints = "webhook-endpoints",
+        /// Pods of all nodes, as far as room or an identity provider is in question.
+        OtherPods = "other-pods",
+        /// The pods of the databases that the settings name by label.
+        DatabasePods = "database-pods",
         /// The pods that network agents (Cilium, Calico, flannel ...) run in, on all nodes.
         NetworkAgentPods = "network-agent-pods",
         /// `ciliumnodes.cilium.io`: pod CIDRs of Cilium's agents.

@@ -13,6 +13,7 @@ mod rules;
 mod run;
 mod scope;
 mod window;
+mod workloads;
 
 use std::collections::BTreeMap;
 
@@ -30,6 +31,7 @@ pub use parse::{ConfigError, ConfigErrors};
 pub use run::{RunSettings, WhenHealed};
 pub use scope::{Scope, ScopeSettings};
 pub use window::{Length, Mode, TimeOfDay, Weekday, Window, Zone};
+pub use workloads::{Database, Workloads};
 
 /// All settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,6 +55,11 @@ pub struct Settings {
     pub longhorn: Longhorn,
     /// VolumeAttachments.
     pub attachments: Attachments,
+    /// What gate `workloads` warns of.
+    pub workloads: Workloads,
+    /// Databases beside those of CloudNativePG.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub databases: Vec<Database>,
     /// The network plug-in's agents.
     pub network_agent: NetworkAgent,
     /// Flux.
@@ -91,6 +98,8 @@ impl Default for Settings {
             coredns: CoreDns::default(),
             longhorn: Longhorn::default(),
             attachments: Attachments::default(),
+            workloads: Workloads::default(),
+            databases: Vec::new(),
             network_agent: NetworkAgent::default(),
             gitops: GitOps::default(),
             alerts: Alerts::default(),

@@ -3,6 +3,7 @@
 mod drain;
 mod kured;
 mod windows;
+mod workloads;
 
 use super::Settings;
 use crate::api::{GateId, Moment, Policy};
@@ -195,6 +196,8 @@ pub(super) const RULES: &[Rule] = &[
         why: "a rule says which pods it is for: `namespaces = [\"batch\"]`, `pods = \"app=web,tier!=db\"`, or both",
         broken: drain::selections,
     },
+    Rule { why: "a database is at least one pod in one namespace, known by its labels", broken: workloads::databases },
+    Rule { why: "without labels every pod would be taken for one", broken: workloads::identity_providers },
     Rule { why: "a pod needs a second to end, and no drain waits for longer than a day", broken: drain::graces },
     Rule { why: "what is not evicted has no order and no time to end", broken: drain::without_effect },
     Rule {
@@ -360,6 +363,11 @@ mod tests {
             ),
             ("gitops.moments = [\"start\", \"settle\"]", None),
             ("alerts.moments = [\"cordoned\"]", Some("`alerts.moments[0]` is cordoned, at which it is not asked")),
+            ("databases = [{ namespace = 'a', pods = 'b', instances = 1 }]", None),
+            ("databases = [{ namespace = '', pods = 'b', instances = 1 }]", Some("`databases[0].namespace` is no namespace")),
+            ("databases = [{ namespace = 'a', pods = '', instances = 1 }]", Some("`databases[0].pods` is empty")),
+            ("databases = [{ namespace = 'a', pods = 'b', instances = 0 }]", Some("`databases[0].instances` is 0")),
+            ("workloads.identity_providers = ['']", Some("`workloads.identity_providers[0]` is empty")),
             ("gates.alerts = \"off\"", None),
             ("gates.alerts = \"warn\"", Some("`gates.alerts` is warn, and nobody is asked")),
             ("alerts.prometheus = \"http://p:9090\"\ngates.alerts = \"require\"", None),

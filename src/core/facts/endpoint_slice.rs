@@ -34,6 +34,12 @@ pub struct Endpoint {
     pub terminating: bool,
 }
 
+impl EndpointSlice {
+    /// The row of the slices behind webhooks; [`crate::gates::follow_up`] narrows it.
+    pub const OF_WEBHOOKS: SourceSpec =
+        SourceSpec { id: SourceId::WebhookEndpoints, namespaces: Namespaces::All, ..<Self as Source>::SPEC };
+}
+
 impl Source for EndpointSlice {
     const SPEC: SourceSpec = SourceSpec {
         id: SourceId::EndpointSlices,

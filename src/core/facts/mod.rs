@@ -24,6 +24,9 @@ mod maintenance;
 mod node;
 mod observation;
 mod overlay;
+mod persistent_volume;
+mod resources;
+mod webhooks;
 mod pod;
 mod pod_disruption_budget;
 mod pod_selector;
@@ -53,6 +56,9 @@ pub use pod::{EmptyDir, Place, Pod};
 pub use pod_disruption_budget::{PodDisruptionBudget, UnhealthyPolicy};
 pub use pod_selector::PodSelector;
 pub use read::Fields;
+pub use persistent_volume::PersistentVolume;
+pub use resources::{Demand, Resources};
+pub use webhooks::{ClosedWebhook, Webhooks};
 pub use replica_set::ReplicaSet;
 pub use service::Service;
 pub use source::{Namespaces, SOURCES, Source, SourceSpec, spec_of};
@@ -114,6 +120,18 @@ pub struct Facts {
     pub cnpg_clusters: Listed<cnpg::Cluster>,
     /// The pods of CloudNativePG, on all nodes. Read only where there is a cluster.
     pub cnpg_pods: Listed<Pod>,
+    /// PersistentVolumes. Read only where a pod of the target has a claim.
+    pub persistent_volumes: Listed<PersistentVolume>,
+    /// ValidatingWebhookConfigurations.
+    pub validating_webhooks: Listed<Webhooks>,
+    /// MutatingWebhookConfigurations.
+    pub mutating_webhooks: Listed<Webhooks>,
+    /// EndpointSlices of webhooks that fail closed and may run on the target.
+    pub webhook_endpoints: Listed<EndpointSlice>,
+    /// Pods of all nodes, as far as room or an identity provider is in question.
+    pub other_pods: Listed<Pod>,
+    /// The pods of the databases that the settings name by label.
+    pub database_pods: Listed<Pod>,
     /// The pods that network agents run in, on all nodes.
     pub network_agent_pods: Listed<Pod>,
     /// `ciliumnodes.cilium.io`.
@@ -192,6 +210,12 @@ impl Facts {
         self.longhorn_attachments = from.list(&longhorn::Attachment::SPEC);
         self.cnpg_clusters = from.list(&cnpg::Cluster::SPEC);
         self.cnpg_pods = from.list(&Pod::CNPG);
+        self.persistent_volumes = from.list(&PersistentVolume::SPEC);
+        self.validating_webhooks = from.list(&Webhooks::SPEC);
+        self.mutating_webhooks = from.list(&Webhooks::MUTATING);
+        self.webhook_endpoints = from.list(&EndpointSlice::OF_WEBHOOKS);
+        self.other_pods = from.list(&Pod::OTHERS);
+        self.database_pods = from.list(&Pod::DATABASES);
         self.network_agent_pods = from.list(&Pod::NETWORK_AGENTS);
         self.cilium_nodes = from.list(&CiliumNode::SPEC);
         self.upgrade_plans = from.list(&upgrade::Plan::SPEC);

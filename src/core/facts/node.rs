@@ -1,7 +1,7 @@
 //! Nodes.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata};
+use super::{Condition, Fields, Malformed, Metadata, Resources};
 use crate::api::{SourceId, names};
 
 /// A Node.
@@ -23,6 +23,8 @@ pub struct Node {
     pub internal_ips: Vec<String>,
     /// `spec.podCIDRs`: what its pods may have addresses of, one a family; empty where nobody gives node CIDRs.
     pub pod_cidrs: Vec<String>,
+    /// `status.allocatable`; none where it is missing or cannot be understood.
+    pub allocatable: Option<Resources>,
     /// The manager that owns `spec.unschedulable` (`metadata.managedFields`), if the document shows it.
     pub unschedulable_manager: Option<String>,
 }
@@ -91,6 +93,7 @@ impl Source for Node {
             kernel_version: info.optional_str("kernelVersion")?.unwrap_or_default().to_owned(),
             internal_ips: internal_ips(&status)?,
             pod_cidrs: spec.strings("podCIDRs")?,
+            allocatable: status.object("allocatable").and_then(|all| Resources::of(&all)).ok(),
             unschedulable_manager: unschedulable_manager(&root.object("metadata")?)?,
         })
     }

@@ -56,6 +56,12 @@ impl Facts {
             longhorn_attachments,
             cnpg_clusters,
             cnpg_pods,
+            persistent_volumes,
+            validating_webhooks,
+            mutating_webhooks,
+            webhook_endpoints,
+            other_pods,
+            database_pods,
             network_agent_pods,
             cilium_nodes,
             upgrade_plans,
@@ -104,6 +110,12 @@ impl Facts {
         renew(&mut self.longhorn_attachments, longhorn_attachments);
         renew(&mut self.cnpg_clusters, cnpg_clusters);
         renew(&mut self.cnpg_pods, cnpg_pods);
+        renew(&mut self.persistent_volumes, persistent_volumes);
+        renew(&mut self.validating_webhooks, validating_webhooks);
+        renew(&mut self.mutating_webhooks, mutating_webhooks);
+        renew(&mut self.webhook_endpoints, webhook_endpoints);
+        renew(&mut self.other_pods, other_pods);
+        renew(&mut self.database_pods, database_pods);
         renew(&mut self.network_agent_pods, network_agent_pods);
         renew(&mut self.cilium_nodes, cilium_nodes);
         renew(&mut self.upgrade_plans, upgrade_plans);

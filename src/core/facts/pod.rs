@@ -3,7 +3,7 @@
 mod place;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata, OwnerReference, TriState};
+use super::{Condition, Demand, Fields, Malformed, Metadata, OwnerReference, TriState};
 use crate::api::{SourceId, names};
 
 pub use place::{EmptyDir, Place};
@@ -42,6 +42,8 @@ pub struct Pod {
     pub deletion_grace_seconds: Option<i64>,
     /// What ties it to its node, and what is lost when it goes.
     pub place: Place,
+    /// What it needs of a node; none where that cannot be understood.
+    pub demand: Option<Demand>,
 }
 
 impl Pod {
@@ -85,6 +87,12 @@ impl Pod {
         label_selector: Some("cnpg.io/cluster"),
         ..<Self as Source>::SPEC
     };
+
+    /// The row of the pods beside those of the target; [`crate::gates::follow_up`] narrows it.
+    pub const OTHERS: SourceSpec = SourceSpec { id: SourceId::OtherPods, label_selector: None, ..Self::CNPG };
+
+    /// The row of the pods of databases that are known by label; [`crate::gates::follow_up`] narrows it.
+    pub const DATABASES: SourceSpec = SourceSpec { id: SourceId::DatabasePods, ..Self::OTHERS };
 
     /// The row of the pods that network agents run in, wherever they are.
     pub const NETWORK_AGENTS: SourceSpec = SourceSpec {
@@ -173,6 +181,7 @@ impl Source for Pod {
             grace_seconds: spec.optional_i64("terminationGracePeriodSeconds")?.unwrap_or(DEFAULT_GRACE_SECONDS),
             deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?,
             place: Place::of(&spec)?,
+            demand: Demand::of(&spec).ok(),
         })
     }
 }

@@ -5,7 +5,7 @@ use serde_json::Value;
 use super::{
     CiliumNode, ConfigMap, DaemonSet, Deployment, EndpointSlice, Fields, HorizontalPodAutoscaler, Item, Job, KuredPod,
     Lease, Maintenance, MaintenanceReport, Malformed, Node, Pod, PodDisruptionBudget, ReplicaSet, Service, StatefulSet,
-    VolumeAttachment, backup, cnpg, flux, kubevirt, longhorn, upgrade,
+    VolumeAttachment, PersistentVolume, Webhooks, backup, cnpg, flux, kubevirt, longhorn, upgrade,
 };
 use crate::api::SourceId;
 
@@ -13,6 +13,8 @@ use crate::api::SourceId;
 pub trait Source: Sized + Clone + Send + 'static {
     /// The row.
     const SPEC: SourceSpec;
+    /// What an object is called that cannot be understood: its kind, unless the decoder serves several.
+    const CALLED: &'static str = Self::SPEC.kind;
 
     /// Decodes one object.
     ///
@@ -22,7 +24,7 @@ pub trait Source: Sized + Clone + Send + 'static {
 
     /// Decodes one object of a list; what cannot be understood is kept by name.
     fn item(value: &Value) -> Item<Self> {
-        let object = object_name(Self::SPEC.kind, value);
+        let object = object_name(Self::CALLED, value);
         match Fields::root(&object, value).and_then(|root| Self::decode(&root)) {
             Ok(fact) => Item::Good(fact),
             Err(malformed) => Item::Malformed(malformed),
@@ -118,6 +120,12 @@ pub const SOURCES: &[SourceSpec] = &[
     longhorn::Attachment::SPEC,
     cnpg::Cluster::SPEC,
     Pod::CNPG,
+    PersistentVolume::SPEC,
+    Webhooks::SPEC,
+    Webhooks::MUTATING,
+    EndpointSlice::OF_WEBHOOKS,
+    Pod::OTHERS,
+    Pod::DATABASES,
     Pod::NETWORK_AGENTS,
     CiliumNode::SPEC,
     upgrade::Plan::SPEC,

@@ -4,6 +4,9 @@
 //! `EtcdIsVoter` (k3s, RKE2), which etcd's leader alone writes and which outlives the truth: it is paired with the
 //! node's Ready, its Lease and its own heartbeat. *When unknown*: a server's answer proves nothing, one was not asked,
 //! or a member tells nothing of itself.
+//!
+//! With an external datastore (SQL through kine, etcd on other machines) no node is a member and no quorum is counted.
+//! The datastore is then judged by the check `etcd` of each server's `/readyz`, which reads through it.
 
 use super::listing::{Listing, built_in};
 use super::reading::may_be_a_dump;
@@ -290,6 +293,8 @@ mod tests {
         ("servers stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.api_servers { *at = now() - jiff::SignedDuration::from_secs(61) }, UNKNOWN, Reason::ObservationStale, "what is known of api-servers is 61 s old, allowed are 60 s"),
         ("kured#841: the last working control plane", |world| { kubeadm(world); ready(world, "worker1", "Unknown"); ready(world, "worker3", "False"); }, |case| case.facts.api_servers = Observation::NotAsked, BLOCK, SERVER, "none of the 2 control-plane nodes beside worker2 is Ready"),
         ("the only control plane", |world| { kubeadm(world); workers(world, &["worker1", "worker3"]); }, |case| case.facts.api_servers = Observation::NotAsked, WARN, SERVER, "worker2 is the only control-plane node: the API is away while it is down"),
+        ("external datastore: one of two servers may go", |world| { kubeadm(world); workers(world, &["worker3"]); }, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), PASS, Reason::Passed, "API servers worker1, worker2 judged; no etcd member is labelled"),
+        ("external datastore: another server does not reach it", kubeadm, |case| answer(case, 0, etcd_failed()), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
         ("kubeadm: healthy", kubeadm, start, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; no etcd member is labelled"),
     ];
 

@@ -21,6 +21,7 @@ mod drain;
 mod etcd;
 mod exclusive;
 mod flight;
+pub mod follow_up;
 mod gitops;
 mod kubelet_reachability;
 mod kured;
@@ -194,6 +195,12 @@ impl GateSpec {
         configured && self.moments.contains(&moment)
     }
 
+    /// What it reads at a moment: what only serves a warning before the run is not read again later.
+    pub fn reads_at(&self, moment: Moment) -> impl Iterator<Item = SourceId> {
+        let wanted = move |source: &SourceId| moment == Moment::Start || !workloads::AT_START_ONLY.contains(source);
+        self.reads.iter().copied().filter(wanted)
+    }
+
     /// Asks it, for what its policy makes of the answer: none with policy `off`; with policy `warn` a block or unknown
     /// becomes a warning that says so.
     #[must_use]
@@ -230,7 +237,7 @@ pub fn sources_of(moment: Moment, settings: &Settings) -> BTreeSet<SourceId> {
     GATES
         .iter()
         .filter(|gate| gate.asks_at(moment, settings) && gate.policy(settings) != Policy::Off)
-        .flat_map(|gate| gate.reads.iter().copied())
+        .flat_map(|gate| gate.reads_at(moment))
         .collect()
 }
 

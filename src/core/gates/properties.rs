@@ -45,6 +45,12 @@ fn change(facts: &mut Facts, source: SourceId, by: &impl Change) {
         SourceId::LonghornAttachments => by.list(&mut facts.longhorn_attachments),
         SourceId::CnpgClusters => by.list(&mut facts.cnpg_clusters),
         SourceId::CnpgPods => by.list(&mut facts.cnpg_pods),
+        SourceId::PersistentVolumes => by.list(&mut facts.persistent_volumes),
+        SourceId::ValidatingWebhooks => by.list(&mut facts.validating_webhooks),
+        SourceId::MutatingWebhooks => by.list(&mut facts.mutating_webhooks),
+        SourceId::WebhookEndpoints => by.list(&mut facts.webhook_endpoints),
+        SourceId::OtherPods => by.list(&mut facts.other_pods),
+        SourceId::DatabasePods => by.list(&mut facts.database_pods),
         SourceId::NetworkAgentPods => by.list(&mut facts.network_agent_pods),
         SourceId::CiliumNodes => by.list(&mut facts.cilium_nodes),
         SourceId::UpgradePlans => by.list(&mut facts.upgrade_plans),
@@ -166,7 +172,7 @@ fn the_healthy_cluster_stops_no_gate_at_the_start() {
 fn only_declared_sources_are_read() {
     for (row, gate, mut case) in cases() {
         for source in read_by(gate, &mut case) {
-            assert!(gate.reads.contains(&source), "{row}: reads {source} and does not declare it");
+            assert!(gate.reads_at(case.moment).any(|one| one == source), "{row}: reads {source} and does not declare it");
         }
     }
 }
@@ -233,7 +239,7 @@ fn what_a_moment_needs_is_what_its_gates_declare() {
             continue;
         }
         let needed = sources_of(case.moment, &settings);
-        assert!(gate.reads.iter().all(|source| needed.contains(source)), "{row}");
+        assert!(gate.reads_at(case.moment).all(|source| needed.contains(&source)), "{row}");
     }
 }
 

@@ -3,7 +3,9 @@
 //! # Checks
 //! - Start, strategy drain: a running pod that nothing would bring back blocks, unless a rule or its annotation
 //!   `maint.dev/evict: "true"` lets it go; so does one that is to be skipped while kured, which skips nothing, drains.
-//!   What is told and stops nothing: pods that may run here only, pods that may take longer to end than the drain may.
+//!   What is told and stops nothing: pods that may run here only, pods that may take longer to end than the drain may,
+//!   volumes that no other node can mount, pods without room elsewhere, selected Jobs that run, and webhooks that fail
+//!   closed or identity providers with all their pods here.
 //! - Handover, strategy drain: only pods of DaemonSets, static, finished and skipped ones are left.
 //! - Verify: each DaemonSet that had a Ready pod here at the start has one again.
 //!
@@ -19,12 +21,16 @@
 //! All at verify, those whose strategy is drain before.
 //!
 //! # When unknown
-//! The target's pods could not be read, or one of them could not be understood.
+//! The target's pods could not be read, or one of them could not be understood. What only a warning rests on and could
+//! not be read is a warning itself.
 //!
 //! # Runbook
 //! `runbooks/PodWithoutController.md`, `PodSkippedWithKured.md`, `PodsRemaining.md`, `DaemonSetPodNotReady.md`,
-//! `PodPinnedToNode.md`, `GraceTooLong.md`
+//! `PodPinnedToNode.md`, `GraceTooLong.md`, `NoRoomElsewhere.md`, `JobRunningOnTarget.md`, `WebhookOnlyOnTarget.md`,
+//! `IdentityProviderOnlyOnTarget.md`
 
+mod meanwhile;
+mod room;
 #[cfg(test)]
 mod tests;
 
@@ -41,12 +47,16 @@ use crate::facts::{Item, Listed, Pod};
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Workloads,
     moments: &[Moment::Start, Moment::Handover, Moment::Verify],
-    reads: drain::READS,
+    reads: &[SourceId::Nodes, SourceId::TargetPods, SourceId::PodDisruptionBudgets, SourceId::DaemonSets, SourceId::PersistentVolumes, SourceId::ValidatingWebhooks, SourceId::MutatingWebhooks, SourceId::WebhookEndpoints, SourceId::OtherPods],
     reasons: &[
         Reason::PodWithoutController,
         Reason::PodSkippedWithKured,
         Reason::PodPinnedToNode,
         Reason::GraceTooLong,
+    Reason::NoRoomElsewhere,
+    Reason::JobRunningOnTarget,
+    Reason::WebhookOnlyOnTarget,
+    Reason::IdentityProviderOnlyOnTarget,
         Reason::PodsRemaining,
         Reason::DaemonSetPodNotReady,
     ],
@@ -54,6 +64,9 @@ pub(super) const GATE: GateSpec = GateSpec {
     doc: "no pod of the node is lost, and its DaemonSets come back",
     check,
 };
+
+/// What only the warnings of the start read.
+pub(super) const AT_START_ONLY: &[SourceId] = &[SourceId::PersistentVolumes, SourceId::ValidatingWebhooks, SourceId::MutatingWebhooks, SourceId::WebhookEndpoints, SourceId::OtherPods];
 
 /// DaemonSets kept of the start.
 pub const MAX_DAEMON_SETS: usize = 100;
@@ -92,7 +105,8 @@ fn check(input: &GateInput<'_>) -> Finding {
     for warning in &plan.warnings {
         warn(&mut draft, input, warning);
     }
-    draft.finish(format!("no pod of {} would be lost", input.target))
+    let note = if meanwhile::tell(&mut draft, input, &view) { "" } else { "; room on other nodes was not counted" };
+    draft.finish(format!("no pod of {} would be lost{note}", input.target))
 }
 
 /// What is told of the plan's warnings: not what every night has.

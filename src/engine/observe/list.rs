@@ -56,7 +56,7 @@ pub(super) async fn read<S: Source>(
     }
 }
 
-/// One namespace and the labels of what is wanted there.
+/// One namespace and the labels of what is wanted there; each is empty for all.
 pub(super) type Selected = (String, String);
 
 /// Reads a source in these namespaces with these selectors only. What two of them find is one object.
@@ -71,10 +71,11 @@ pub(super) async fn read_selected<S: Source>(
         let mut items = Vec::new();
         for (index, (namespace, labels)) in selected.iter().enumerate() {
             let selectors = Selectors { labels: (!labels.is_empty()).then_some(labels), fields: None };
-            let read = one_namespace(reader, spec, Some(namespace), selectors, &mut items).await;
+            let namespace = Some(namespace.as_str()).filter(|name| !name.is_empty());
+            let read = one_namespace(reader, spec, namespace, selectors, &mut items).await;
             read.map_err(|(error, pages)| Failure {
                 error,
-                place: format!("listing {} in {namespace}", spec.resource),
+                place: format!("listing {} in {}", spec.resource, namespace.unwrap_or("the cluster")),
                 read_before: (pages > 0 || index > 0).then_some(items.len()),
             })?;
         }

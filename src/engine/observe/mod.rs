@@ -16,7 +16,8 @@ use std::time::Duration;
 
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
-use maint_core::facts::{Facts, KuredPod, Listed, Observation, Pod, Source, SourceSpec};
+use maint_core::facts::{Facts, KuredPod, Listed, Observation, Pod, Source, SourceSpec, EndpointSlice, PersistentVolume, Webhooks};
+use maint_core::gates::follow_up;
 use maint_core::{kured, network};
 use tokio::sync::Semaphore;
 
@@ -74,6 +75,25 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         let lists = Lists { observer: self, sources, about, permits: Semaphore::new(CONCURRENT_SOURCES) };
         // Boxed, since the future of so many lists at once is large.
         Box::pin(lists.fill(facts)).await;
+    }
+
+    /// Reads the lists of which other facts tell how much is needed.
+    async fn follow_up(&self, sources: &BTreeSet<SourceId>, facts: &mut Facts) {
+        (facts.persistent_volumes, facts.webhook_endpoints, facts.other_pods, facts.database_pods) = tokio::join!(
+            biased;
+            self.as_needed(&PersistentVolume::SPEC, sources, facts),
+            self.as_needed(&EndpointSlice::OF_WEBHOOKS, sources, facts),
+            self.as_needed(&Pod::OTHERS, sources, facts),
+            self.as_needed(&Pod::DATABASES, sources, facts),
+        );
+    }
+
+    async fn as_needed<T: Source>(&self, spec: &SourceSpec, sources: &BTreeSet<SourceId>, facts: &Facts) -> Listed<T> {
+        let selected = sources.contains(&spec.id).then(|| follow_up::selections(spec.id, facts, &self.settings));
+        match selected.filter(|selected| !selected.is_empty()) {
+            Some(selected) => list::read_selected(&self.reader, &self.clock, spec, &selected).await,
+            None => Observation::NotAsked,
+        }
     }
 
     /// Asks the expected API servers, and sweeps the matrix if it is wanted.
@@ -138,6 +158,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
             let row = list::Row { spec: &Pod::CNPG, about };
             facts.cnpg_pods = list::read(&self.reader, &self.clock, &self.settings, row).await;
         }
+        Box::pin(self.follow_up(&sources, &mut facts)).await;
         facts
     }
 
@@ -235,6 +256,8 @@ impl<R: Reader, S: Servers, F: Fetch> Lists<'_, R, S, F> {
             self.list(&mut facts.longhorn_instance_managers),
             self.list(&mut facts.longhorn_attachments),
             self.list(&mut facts.cnpg_clusters),
+            self.list(&mut facts.validating_webhooks),
+            self.list_row(&mut facts.mutating_webhooks, &Webhooks::MUTATING),
             self.list(&mut facts.cilium_nodes),
             self.list(&mut facts.upgrade_plans),
             self.list(&mut facts.jobs),

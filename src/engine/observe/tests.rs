@@ -203,7 +203,10 @@ async fn one_failing_source_stops_no_other_and_what_is_not_wanted_is_not_asked()
 #[tokio::test(start_paused = true)]
 async fn every_source_of_the_table_is_read() {
     let (env, _owner) = env();
-    let observer = observer(Script::default(), FakeServers::default(), env.clock.clone());
+    // Volumes are read only for a pod that has one.
+    let pod = json!({"metadata": {"name": "a"}, "spec": {"volumes": [{"persistentVolumeClaim": {}}]}, "status": {}});
+    let script = Script::default().with("pods -", [page(&[pod], None)]);
+    let observer = observer(script, FakeServers::default(), env.clock.clone());
     let sources: Vec<SourceId> = maint_core::facts::SOURCES.iter().map(|spec| spec.id).collect();
     let _ = observer.observe(&wanted(&sources)).await;
     for spec in maint_core::facts::SOURCES {

@@ -94,6 +94,7 @@ async fn manifests_are_accepted(cluster: Arc<Cluster>) -> Result<()> {
 /// Rights that a run without kured and without a window does not use: verb, resource, namespace (empty for any), and what
 /// does use them. One that is used after all must go from here.
 const UNUSED: &[(&str, &str, &str, &str)] = &[
+    ("list", "persistentvolumes", "", "a pod with a claim on the node, of which this cluster has none"),
     ("create", "maintenances", "", "wishes of kured: `kured::a_night_by_the_manifests`"),
     ("create", "maintenancereports", "", "windows that end: `kured::a_night_by_the_manifests`"),
     ("update", "maintenancereports/status", "", "windows that end: `kured::a_night_by_the_manifests`"),

@@ -7,7 +7,8 @@
 //! | handover | no primary on the target, all instances but one ready, no switchover; not of single instances without a budget. With strategy cordon-only only whether a switchover is at work |
 //! | settle | all instances ready, no switchover; what was no better at the start only warns |
 //!
-//! Hibernated clusters without pods are asked nothing.
+//! Hibernated clusters without pods are asked nothing. Of the databases that `[[databases]]` names by label, Ready pods
+//! are counted: all at start and settle, one on another node at the handover of a drain.
 //!
 //! # Why
 //! The primary's budget always stands at 0: only the operator's switchover, which the cordon sets off, frees it, and
@@ -29,6 +30,7 @@
 //! `runbooks/Database*.md`
 
 mod cluster;
+mod labelled;
 #[cfg(test)]
 mod tests;
 
@@ -41,7 +43,7 @@ use cluster::Judge;
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Databases,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
-    reads: &[SourceId::Nodes, SourceId::CnpgClusters, SourceId::CnpgPods],
+    reads: &[SourceId::Nodes, SourceId::CnpgClusters, SourceId::CnpgPods, SourceId::DatabasePods],
     reasons: &[
         Reason::DatabasePrimaryCannotMove,
         Reason::DatabasePrimaryOnTarget,
@@ -50,15 +52,19 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::DatabaseGoesDown,
     ],
     default_policy: Policy::Require,
-    doc: "PostgreSQL clusters (CloudNativePG) whole; a primary on the node can move",
+    doc: "PostgreSQL clusters (CloudNativePG) and databases by label whole; a primary on the node can move",
     check,
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Databases, input);
+    labelled::judge(&mut draft, input);
+    let others = input.settings.databases.len();
+    let labelled = format!("none of {others} databases by label is in the way");
     let clusters = match draft.read(SourceId::CnpgClusters, &input.facts.cnpg_clusters) {
         Read::Known(clusters) => clusters,
         Read::Unreadable => return draft.finish(""),
+        Read::NotAsked | Read::Absent if others > 0 => return draft.finish(labelled),
         Read::NotAsked => return draft.not_applicable(Reason::NotAsked, "this input holds no PostgreSQL clusters"),
         Read::Absent => {
             let message = "CloudNativePG is not installed (no clusters.postgresql.cnpg.io)";
@@ -66,7 +72,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     };
     if clusters.is_empty() {
-        return draft.finish("there are no PostgreSQL clusters");
+        return draft.finish(if others > 0 { labelled.as_str() } else { "there are no PostgreSQL clusters" });
     }
     let nodes = NodeIndex::read(&mut draft, input);
     let pods = required(&mut draft, SourceId::CnpgPods, &input.facts.cnpg_pods, "there are PostgreSQL clusters");
@@ -78,9 +84,10 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     }
     let all = clusters.len();
-    draft.finish(match input.moment {
+    let told = match input.moment {
         Moment::Start => format!("{all} PostgreSQL clusters can do without {}", input.target),
         Moment::Handover => format!("no primary of {all} PostgreSQL clusters is on {}", input.target),
         _ => format!("all {all} PostgreSQL clusters are whole"),
-    })
+    };
+    draft.finish(if others > 0 { format!("{told}; {labelled}") } else { told })
 }

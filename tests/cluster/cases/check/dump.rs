@@ -13,7 +13,7 @@ use crate::harness::longhorn::Volume;
 use crate::harness::{Cluster, wait};
 
 /// What a person saves, one file each.
-const KINDS: [&str; 25] = [
+const KINDS: [&str; 28] = [
     "nodes",
     "leases",
     "daemonsets",
@@ -26,6 +26,9 @@ const KINDS: [&str; 25] = [
     "hpa",
     "pdb",
     "jobs",
+    "persistentvolumes",
+    "validatingwebhookconfigurations",
+    "mutatingwebhookconfigurations",
     "crd",
     "volumes.longhorn.io",
     "replicas.longhorn.io",

@@ -1,0 +1,46 @@
+//! PersistentVolumes: which of them only some nodes can mount.
+
+use super::source::{Namespaces, Source, SourceSpec};
+use super::{Fields, LabelSelector, Malformed};
+use crate::api::SourceId;
+
+/// A PersistentVolume.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PersistentVolume {
+    /// `metadata.name`
+    pub name: String,
+    /// Namespace and name of `spec.claimRef`; none while it is not bound.
+    pub claim: Option<(String, String)>,
+    /// The terms of `spec.nodeAffinity.required`, of which a node's labels must meet one; empty for any node.
+    pub nodes: Vec<LabelSelector>,
+}
+
+impl Source for PersistentVolume {
+    const SPEC: SourceSpec = SourceSpec {
+        id: SourceId::PersistentVolumes,
+        group: "",
+        version: "v1",
+        kind: "PersistentVolume",
+        resource: "persistentvolumes",
+        namespaces: Namespaces::All,
+        label_selector: None,
+        max_age_seconds: 30,
+        built_in: true,
+    };
+
+    fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let spec = root.object("spec")?;
+        // A released volume still names the claim that it had, and a new claim may have that name.
+        let phase = root.optional_object("status")?.map_or(Ok(None), |status| status.optional_str("phase"))?;
+        let claim = match spec.optional_object("claimRef")?.filter(|_| !matches!(phase, Some("Released" | "Failed"))) {
+            Some(claim) => Some((claim.str("namespace")?.to_owned(), claim.str("name")?.to_owned())),
+            None => None,
+        };
+        let terms = match spec.optional_object("nodeAffinity")? {
+            Some(affinity) => affinity.object("required")?.objects("nodeSelectorTerms")?,
+            None => Vec::new(),
+        };
+        let nodes = terms.iter().map(LabelSelector::of).collect::<Result<_, _>>()?;
+        Ok(Self { name: root.object("metadata")?.str("name")?.to_owned(), claim, nodes })
+    }
+}

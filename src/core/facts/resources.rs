@@ -1,0 +1,130 @@
+//! Processor and memory: what a node has, and what a pod asks of one.
+
+use std::collections::BTreeMap;
+use std::fmt;
+
+use super::{Fields, Malformed};
+
+/// An amount of both.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Resources {
+    /// Thousandths of a core.
+    pub millicores: u64,
+    /// Bytes of memory.
+    pub bytes: u64,
+}
+
+impl Resources {
+    /// Reads a ResourceList; what it does not name is 0.
+    pub(super) fn of(list: &Fields<'_>) -> Result<Self, Malformed> {
+        let read = |key: &str, scale: f64| match list.optional_number_or_text(key)? {
+            Some(text) => quantity(&text, scale).ok_or_else(|| list.malformed(key, "is no quantity")),
+            None => Ok(0),
+        };
+        Ok(Self { millicores: read("cpu", 1e3)?, bytes: read("memory", 1.0)? })
+    }
+
+    /// Each of the two combined with its like.
+    #[must_use]
+    pub fn with(self, other: Self, combine: fn(u64, u64) -> u64) -> Self {
+        Self { millicores: combine(self.millicores, other.millicores), bytes: combine(self.bytes, other.bytes) }
+    }
+
+    /// Whether there is enough of both.
+    #[must_use]
+    pub const fn holds(self, wanted: Self) -> bool {
+        self.millicores >= wanted.millicores && self.bytes >= wanted.bytes
+    }
+}
+
+impl fmt::Display for Resources {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "cpu {}m, memory {}Mi", self.millicores, self.bytes.div_ceil(1 << 20))
+    }
+}
+
+/// A Quantity of Kubernetes (`250m`, `1.5Gi`, `129e6`), times `scale`.
+#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is not negative, and the cast saturates")]
+fn quantity(text: &str, scale: f64) -> Option<u64> {
+    let number = text.trim_end_matches(|sign: char| sign.is_ascii_alphabetic());
+    let suffix = text.strip_prefix(number)?;
+    let power = |all: &[&str], first: i32| all.iter().zip(first..).find(|(one, _)| **one == suffix).map(|(_, at)| at);
+    let binary = power(&["Ki", "Mi", "Gi", "Ti", "Pi", "Ei"], 1).map(|power| 1024_f64.powi(power));
+    let decimal = power(&["n", "u", "m", "", "k", "M", "G", "T", "P", "E"], -3).map(|power| 1000_f64.powi(power));
+    let value = number.parse::<f64>().ok()? * binary.or(decimal)? * scale;
+    (value >= 0.0).then(|| value.round() as u64)
+}
+
+/// What a pod needs of a node.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Demand {
+    /// Its requests as the scheduler counts them.
+    pub requests: Resources,
+    /// `spec.nodeSelector`
+    pub node_selector: BTreeMap<String, String>,
+    /// Keys of the taints that it tolerates for good; the empty one stands for all.
+    pub tolerated: Vec<String>,
+}
+
+impl Demand {
+    /// Reads a pod's `spec`.
+    pub(super) fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
+        // Init containers run one after the other, each beside the sidecars that were started before it.
+        let (mut lasting, mut peak) = (Resources::default(), requests(spec)?);
+        for container in spec.objects("initContainers")? {
+            let meanwhile = lasting.with(requests(&container)?, u64::saturating_add);
+            peak = peak.with(meanwhile, u64::max);
+            if container.optional_str("restartPolicy")? == Some("Always") {
+                lasting = meanwhile;
+            }
+        }
+        for container in spec.objects("containers")? {
+            lasting = lasting.with(requests(&container)?, u64::saturating_add);
+        }
+        let mut tolerated = Vec::new();
+        for toleration in spec.objects("tolerations")? {
+            if toleration.optional_i64("tolerationSeconds")?.is_none() {
+                tolerated.push(toleration.optional_str("key")?.unwrap_or_default().to_owned());
+            }
+        }
+        let requests = lasting.with(peak, u64::max).with(list(spec, "overhead")?, u64::saturating_add);
+        Ok(Self { requests, node_selector: spec.string_map("nodeSelector")?, tolerated })
+    }
+}
+
+fn requests(of: &Fields<'_>) -> Result<Resources, Malformed> {
+    of.optional_object("resources")?.map_or(Ok(Resources::default()), |resources| list(&resources, "requests"))
+}
+
+fn list(of: &Fields<'_>, key: &str) -> Result<Resources, Malformed> {
+    of.optional_object(key)?.map_or(Ok(Resources::default()), |list| Resources::of(&list))
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[test]
+    fn quantities() {
+        let rows = [("2", 2), ("1.5Gi", 3 << 29), ("129e6", 129_000_000), ("1k", 1_000), ("3000m", 3), ("99E", u64::MAX)];
+        for (text, wanted) in rows {
+            assert_eq!(quantity(text, 1.0), Some(wanted), "{text}");
+        }
+        for text in ["", "Mi", "-1", "1KB", "NaN", "inf", "1 Gi", "\u{e9}"] {
+            assert_eq!(quantity(text, 1.0), None, "{text}");
+        }
+    }
+
+    #[test]
+    fn init_containers_count_by_their_peak_and_sidecars_for_good() {
+        let asks = |cpu: &str, memory: &str| json!({"resources": {"requests": {"cpu": cpu, "memory": memory}}});
+        let mut sidecar = asks("100m", "10Mi");
+        sidecar["restartPolicy"] = json!("Always");
+        let spec = json!({"initContainers": [sidecar, asks("2", "1Mi")], "overhead": {"cpu": "5m"},
+            "containers": [asks("250m", "100Mi"), asks("250m", "100Mi"), {}]});
+        let demand = Demand::of(&Fields::root("Pod", &spec).expect("an object")).expect("understood");
+        assert_eq!(demand.requests.to_string(), "cpu 2105m, memory 210Mi");
+    }
+}

@@ -1,0 +1,50 @@
+//! Lists that are read only as far as other facts or the settings call for them.
+//!
+//! A reader may list more than this says, as a dump does: the gates select by themselves.
+
+use std::collections::BTreeSet;
+
+use crate::api::{SourceId, names};
+use crate::config::Settings;
+use crate::facts::{Facts, Pod, Resources};
+
+/// What to list of a source, once the target's pods, the nodes and the webhooks are read: namespaces and labels, each
+/// empty for all. Nothing where no gate will look at it.
+#[must_use]
+pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(String, String)> {
+    let pods = || facts.target_pods.good();
+    let everything = || BTreeSet::from([(String::new(), String::new())]);
+    let selected = match source {
+        SourceId::PersistentVolumes if pods().any(|pod| !pod.place.claims.is_empty()) => everything(),
+        SourceId::OtherPods if counts_room(facts, settings) && pods().any(needs_room) => everything(),
+        SourceId::OtherPods => {
+            let found = settings.workloads.identity_providers.iter().flat_map(|labels| {
+                let of_it = pods().filter(|pod| labels.selector().matches(&pod.metadata.labels));
+                of_it.map(|pod| (pod.metadata.namespace.clone(), labels.to_string()))
+            });
+            found.collect()
+        }
+        SourceId::WebhookEndpoints => {
+            let namespaces: BTreeSet<&String> = pods().map(|pod| &pod.metadata.namespace).collect();
+            let all = facts.validating_webhooks.good().chain(facts.mutating_webhooks.good()).flat_map(|one| &one.closed);
+            all.filter(|webhook| namespaces.contains(&webhook.namespace))
+                .map(|webhook| (webhook.namespace.clone(), format!("{}={}", names::LABEL_SERVICE_NAME, webhook.service)))
+                .collect()
+        }
+        SourceId::DatabasePods => settings.databases.iter().map(|one| (one.namespace.clone(), one.pods.to_string())).collect(),
+        _ => BTreeSet::new(),
+    };
+    selected.into_iter().collect()
+}
+
+/// Whether the cluster is small enough for a list of all its pods.
+pub(super) fn counts_room(facts: &Facts, settings: &Settings) -> bool {
+    facts.nodes.known().is_some_and(|nodes| nodes.len() <= settings.workloads.capacity_max_nodes)
+}
+
+/// Whether a pod would be made anew on another node, and may ask for something there.
+pub(super) fn needs_room(pod: &Pod) -> bool {
+    let moves = pod.controller.is_some() && !pod.is_of("DaemonSet") && !pod.is_of("InstanceManager") && !pod.mirror;
+    let runs = !pod.is_finished() && !pod.is_ending();
+    moves && runs && pod.demand.as_ref().is_none_or(|demand| demand.requests != Resources::default())
+}
