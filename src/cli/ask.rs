@@ -69,7 +69,7 @@ impl Ask {
                 scope.name
             )));
         }
-        let overrides = self.overrides.iter().map(|text| waive(text, &by)).collect::<Result<_, _>>()?;
+        let overrides = self.overrides.iter().map(|text| waive(text, &by, settings)).collect::<Result<_, _>>()?;
         if !self.yes && !can_ask() {
             return Err(Failure::usage("nobody can be asked, since this is no terminal: say --yes to mean it"));
         }
@@ -190,10 +190,15 @@ fn record_name(node: &str, suffix: &str) -> String {
 }
 
 /// `GATE=REASON`
-fn waive(text: &str, by: &str) -> Result<Override, Failure> {
+fn waive(text: &str, by: &str, settings: &Settings) -> Result<Override, Failure> {
     let (gate, reason) = text.split_once('=').unwrap_or((text, ""));
     let id: GateId =
         gate.parse().map_err(|unknown: maint_core::api::UnknownName| Failure::usage(unknown.to_string()))?;
+    // Without any, this may not be the configuration of the service, which alone knows its gates.
+    let custom: Vec<String> = settings.custom.iter().map(|gate| gate.id.as_str().to_owned()).collect();
+    if matches!(id, GateId::Custom(_)) && !custom.is_empty() && !custom.iter().any(|known| known == gate) {
+        return Err(Failure::usage(maint_core::api::UnknownName::new("gate", gate, custom).to_string()));
+    }
     if NEVER_WAIVED.contains(&id) {
         return Err(Failure::usage(format!(
             "gate {id} cannot be waived: it guards against a second node down, a lost quorum, or a person's own word\n  \
@@ -249,7 +254,11 @@ mod tests {
 
     #[test]
     fn what_may_be_waived() {
-        let rows: [(&str, Result<&str, &str>); 8] = [
+        let settings =
+            Settings::parse("custom = [{ id = 'custom-ups', http.url = 'http://a' }]", "f").expect("settings");
+        let rows: [(&str, Result<&str, &str>); 10] = [
+            ("custom-ups=on mains", Ok("on mains")),
+            ("custom-usp=x", Err("unknown gate `custom-usp`, did you mean `custom-ups`?")),
             ("longhorn-volumes=backup is fresh", Ok("backup is fresh")),
             ("kubelet-reachability=a=b", Ok("a=b")),
             ("longhorn-volume=x", Err("unknown gate `longhorn-volume`, did you mean `longhorn-volumes`?")),
@@ -260,7 +269,7 @@ mod tests {
             ("control-plane=x", Err("gate control-plane cannot be waived")),
         ];
         for (text, wanted) in rows {
-            match (waive(text, "anna"), wanted) {
+            match (waive(text, "anna", &settings), wanted) {
                 (Ok(waived), Ok(reason)) => {
                     assert_eq!((waived.reason.as_str(), waived.by.as_str()), (reason, "anna"), "{text}");
                 }

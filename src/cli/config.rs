@@ -30,7 +30,9 @@ impl Config {
                 let Some(path) = file.as_ref().or(common.config.as_ref()) else {
                     return Err(Failure::usage("no file to check: name one, or set --config or MAINT_CONFIG").into());
                 };
-                read(path, common)?;
+                for warning in read(path, common)?.warnings() {
+                    terminal::talk(&format!("warning: {warning}\n"))?;
+                }
                 match common.output {
                     Output::Text => terminal::data(&format!("{} is fine\n", path.display()))?,
                     Output::Json => {
@@ -59,6 +61,6 @@ impl Config {
 /// Reads a configuration file.
 pub fn read(path: &Path, common: &Common) -> anyhow::Result<Settings> {
     let text = std::fs::read_to_string(path).with_context(|| format!("{}: cannot be read", path.display()))?;
-    Settings::parse(&text, &path.display().to_string())
+    Settings::parse_with(&text, &path.display().to_string(), &maint_engine::cel::check)
         .map_err(|errors| anyhow::anyhow!("{}", errors.render(common.colours_talk())))
 }

@@ -9,6 +9,7 @@ use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::Timestamp;
 use maint_core::report::{Clock, Origin};
+use maint_engine::observe::custom::questions;
 use maint_engine::ports::Wanted;
 
 use super::dump::{Dump, Limits};
@@ -71,7 +72,8 @@ impl Input {
             let origin = Origin { kind: "live", name: live.source(), clock: Clock::Machine };
             return Ok(Gathered { facts, now: live.now(), origin });
         };
-        let dump = Dump::read(path, self.complete, Limits::default())?;
+        let custom = maint_core::facts::custom::wanted(settings, &sources);
+        let dump = Dump::read(path, self.complete, Limits::default(), &custom)?;
         let (now, clock) = match (self.now, dump.newest_lease()) {
             (Some(now), _) => (now, Clock::Given),
             (None, Some(renewed)) => (renewed, Clock::NewestLease),
@@ -82,7 +84,9 @@ impl Input {
             ),
         };
         let origin = Origin { kind: "dump", name: path.display().to_string(), clock };
-        Ok(Gathered { facts: dump.facts(settings, now), now, origin })
+        let mut facts = dump.facts(settings, now);
+        facts.custom = dump.answers(questions(&custom, node, &facts.nodes), settings, now).await;
+        Ok(Gathered { facts, now, origin })
     }
 }
 

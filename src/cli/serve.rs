@@ -28,6 +28,9 @@ impl Serve {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         install_crypto_provider();
         let settings = common.settings()?;
+        for warning in settings.warnings() {
+            tracing::warn!("{warning}");
+        }
         let (env, owner) = Env::production();
         let options = LiveOptions {
             access: common.access(),

@@ -143,6 +143,7 @@ fn verbs_work_on_the_cluster_that_is_served() {
         assert!(run.code == *code && format!("{}{}", run.stdout, run.stderr).contains(part), "{run}");
     }
     watches_until_ctrl_c(&kubeconfig);
+    crate::custom::are_asked_live(&kubeconfig, &config);
     another_api_server_answers(&kubeconfig, &config, &ask(&["matrix", "-o", "json"]));
     let id = i32::try_from(served.0.id()).expect("a process id");
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(id), nix::sys::signal::Signal::SIGINT).expect("Ctrl-C");

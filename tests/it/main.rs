@@ -11,6 +11,7 @@
 mod api;
 mod check;
 mod config;
+mod custom;
 mod demo;
 mod deploy;
 mod doctor;

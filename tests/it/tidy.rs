@@ -249,6 +249,7 @@ fn the_index_of_runbooks_is_the_generated_one() {
     for gate in GATES {
         section(gate.id.as_str(), gate.reasons);
     }
+    section("Custom gates", maint_core::gates::custom::REASONS);
     let rest: Vec<Reason> = Reason::ALL.iter().copied().filter(|reason| !told.contains(reason)).collect();
     if !rest.is_empty() {
         text.push_str("\n## Runs\n\n");

@@ -10,7 +10,7 @@ use serde_json::Value;
 use super::DumpError;
 
 /// One document and the line it begins at, from 1.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Document {
     /// Line in the file.
     pub line: usize,

@@ -15,12 +15,14 @@ mod documents;
 mod files;
 mod objects;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 use std::path::{Path, PathBuf};
 
-use maint_core::api::SourceId;
+use maint_core::api::{CustomId, SourceId};
 use maint_core::config::Settings;
+use maint_core::config::custom::{CustomGate, Question};
+use maint_core::facts::custom::Answers;
 use maint_core::facts::{
     DaemonSet, Facts, FailureKind, Fill, Item, Lease, Listed, Malformed, Namespaces, Observation, PodSelector, Source,
     SourceSpec,
@@ -67,22 +69,51 @@ impl fmt::Display for DumpError {
 pub struct Dump {
     objects: Objects,
     complete: bool,
+    /// The same files as each custom gate sees them: with its one kind.
+    custom: BTreeMap<CustomId, Self>,
 }
 
 impl Dump {
-    /// Reads a file, or all files of a folder.
+    /// Reads a file, or all files of a folder, for the built-in gates and these custom ones.
     ///
     /// # Errors
     /// If anything in it is empty, cut, foreign, contradictory or beyond the limits: then nothing is judged.
-    pub fn read(path: &Path, complete: bool, limits: Limits) -> Result<Self, DumpError> {
+    pub fn read(path: &Path, complete: bool, limits: Limits, gates: &[&CustomGate]) -> Result<Self, DumpError> {
         let mut objects = Objects::default();
+        let only = |row| Self { objects: Objects::only(row), complete, custom: BTreeMap::new() };
+        let mut custom: BTreeMap<_, _> =
+            gates.iter().filter_map(|gate| Some((gate.id, only(gate.cel.as_ref()?.row())))).collect();
         for file in files::list(path, limits)? {
             let bytes = files::read(&file, limits)?;
             for document in documents::parse(&file, &bytes)? {
+                for dump in custom.values_mut() {
+                    dump.objects.take(&file, document.clone(), limits)?;
+                }
                 objects.take(&file, document, limits)?;
             }
         }
-        Ok(Self { objects, complete })
+        Ok(Self { objects, complete, custom })
+    }
+
+    /// Evaluates the expressions of custom gates. Nobody is asked: what a server says now is not of the dump's time.
+    pub async fn answers(
+        &self,
+        questions: Vec<(&CustomGate, String, Question)>,
+        settings: &Settings,
+        at: Timestamp,
+    ) -> Answers {
+        let mut answers = Answers::new();
+        for (gate, node, question) in questions {
+            let answer = match (question, self.custom.get(&gate.id)) {
+                (Question::Cel(cel), Some(dump)) => {
+                    let listed = Reader { dump, settings, at }.list(&cel.row());
+                    maint_engine::cel::answer(cel, listed).await
+                }
+                _ => Observation::NotAsked,
+            };
+            answers.insert((gate.id, node), answer);
+        }
+        answers
     }
 
     /// The newest `renewTime` of all Leases: a kubelet renews its own every ten seconds, so this is when the dump was
@@ -112,7 +143,7 @@ impl Fill for Reader<'_> {
         let (spec, at) = (*row, self.at);
         let failed = |kind, detail| Observation::Failed { kind, detail, at };
         // Where the fact is not decoded yet: a kind is kept once, whatever rows read it.
-        let kind = objects::row_of(&spec);
+        let kind = &self.dump.objects.row_of(&spec);
         match self.dump.objects.said(kind) {
             Said::Refused { kind, detail } => return failed(*kind, detail.clone()),
             Said::Nothing => return self.without_file(&spec),
@@ -158,7 +189,7 @@ impl Fill for Reader<'_> {
         if let Some(detail) = self.misses_a_node(&spec, objects) {
             return failed(FailureKind::Partial, detail);
         }
-        let value = wanted.into_iter().map(|object| item::<S>(object)).collect();
+        let value = wanted.into_iter().map(|object| item::<S>(&spec, object)).collect();
         Observation::Known { value, at }
     }
 }
@@ -280,18 +311,15 @@ fn selected_by<'o>(
 }
 
 /// Decodes an object, unless its version is another than the one that the decoder knows.
-fn item<S: Source>(object: &Object) -> Item<S> {
+fn item<S: Source>(spec: &SourceSpec, object: &Object) -> Item<S> {
     let version = object.api_version.rsplit('/').next().unwrap_or_default();
-    if version == S::SPEC.version {
+    if version == spec.version {
         return S::item(&object.value);
     }
-    let wanted = if S::SPEC.group.is_empty() {
-        S::SPEC.version.to_owned()
-    } else {
-        format!("{}/{}", S::SPEC.group, S::SPEC.version)
-    };
+    let wanted =
+        if spec.group.is_empty() { spec.version.to_owned() } else { format!("{}/{}", spec.group, spec.version) };
     Item::Malformed(Malformed {
-        object: object.name(S::SPEC.kind),
+        object: object.name(spec.kind),
         path: "apiVersion".to_owned(),
         problem: format!("is {}, wanted {wanted}", object.api_version),
     })

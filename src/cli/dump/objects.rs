@@ -73,6 +73,8 @@ pub struct Objects {
     /// API groups of the CRD list; none if the dump has no CRD list.
     crd_groups: Option<BTreeSet<String>>,
     count: usize,
+    /// The one kind that is kept, in place of those of the table.
+    only: Option<SourceSpec>,
 }
 
 /// Where a document stands.
@@ -88,6 +90,20 @@ impl Place<'_> {
 }
 
 impl Objects {
+    /// Keeps this one kind, which need not be one of the table.
+    pub fn only(row: SourceSpec) -> Self {
+        Self { only: Some(row), ..Self::default() }
+    }
+
+    fn rows(&self) -> &[SourceSpec] {
+        self.only.as_ref().map_or(SOURCES, std::slice::from_ref)
+    }
+
+    /// The row under which a kind is kept: the first of those that read it.
+    pub fn row_of(&self, spec: &SourceSpec) -> SourceSpec {
+        *self.rows().iter().find(|one| one.kind == spec.kind && one.group == spec.group).unwrap_or(spec)
+    }
+
     /// The objects of a kind, in the order of reading.
     pub fn of(&self, source: SourceId) -> &[Object] {
         self.by_source.get(&source).map_or(&[], Vec::as_slice)
@@ -158,8 +174,8 @@ impl Objects {
             Value::Null => Vec::new(),
             _ => return Err(place.error("has items that are no list", "save the output of kubectl again")),
         };
-        let typed = (!of.is_empty()).then(|| find(api_version, of)).flatten();
-        let named = find_by_file(place.file);
+        let typed = (!of.is_empty()).then(|| find(self.rows(), api_version, of)).flatten();
+        let named = find_by_file(self.rows(), place.file);
         if let Some(spec) = typed {
             self.mark(spec.id, Said::Listed);
         } else if items.is_empty()
@@ -179,7 +195,9 @@ impl Objects {
             if !is_page {
                 self.take_crds(&items);
             }
-            return Ok(());
+            if self.only.is_none_or(|row| row.kind != CRD_KIND) {
+                return Ok(());
+            }
         }
         for item in items {
             if !item.is_object() {
@@ -211,7 +229,7 @@ impl Objects {
         listed: bool,
         limits: Limits,
     ) -> Result<(), DumpError> {
-        let Some(spec) = find(&api_version, kind) else { return Ok(()) };
+        let Some(spec) = find(self.rows(), &api_version, kind) else { return Ok(()) };
         self.count += 1;
         if self.count > limits.objects {
             let problem = format!("brings the dump to more than {} objects", limits.objects);
@@ -223,7 +241,7 @@ impl Objects {
         if let Some(name) = object.part("name") {
             let key = (spec.id, object.part("namespace").unwrap_or_default().to_owned(), name.to_owned());
             if let Some(first) = self.known.get(&key).and_then(|index| objects.get(*index)) {
-                return if first.value == object.value { Ok(()) } else { Err(twice(place, spec, first, &object)) };
+                return if first.value == object.value { Ok(()) } else { Err(twice(place, &spec, first, &object)) };
             }
             self.known.insert(key, objects.len());
         }
@@ -238,11 +256,13 @@ impl Objects {
         // `details.kind` holds the plural resource name as a rule, the kind at times.
         let by_details = named.and_then(|name| {
             let is_named = |spec: &&SourceSpec| spec.resource == name || spec.kind.eq_ignore_ascii_case(name);
-            SOURCES.iter().filter(|spec| spec.group == group).find(is_named)
+            self.rows().iter().filter(|spec| spec.group == group).find(is_named).copied()
         });
-        let Some(spec) = by_details.or_else(|| if named.is_none() { find_by_file(place.file) } else { None }) else {
+        let Some(spec) =
+            by_details.or_else(|| if named.is_none() { find_by_file(self.rows(), place.file) } else { None })
+        else {
             // A refusal of a kind that maint does not read is no loss.
-            return if named.is_some() {
+            return if named.is_some() || self.only.is_some() {
                 Ok(())
             } else {
                 let help = "name the file after the resource, such as nodes.json or volumes.longhorn.io.json";
@@ -310,15 +330,9 @@ fn group_of(api_version: &str) -> &str {
     api_version.split_once('/').map_or("", |(group, _)| group)
 }
 
-/// The row under which a kind is kept: the first of those that read it.
-pub fn row_of(spec: &SourceSpec) -> &'static SourceSpec {
-    let same = |one: &&'static SourceSpec| one.kind == spec.kind && one.group == spec.group;
-    SOURCES.iter().find(same).unwrap_or(&SOURCES[0])
-}
-
 /// The row of a kind: group and kind decide, so that `nodes.longhorn.io` is not taken for a Node.
-fn find(api_version: &str, kind: &str) -> Option<&'static SourceSpec> {
-    SOURCES.iter().find(|spec| spec.kind == kind && spec.group == group_of(api_version))
+fn find(rows: &[SourceSpec], api_version: &str, kind: &str) -> Option<SourceSpec> {
+    rows.iter().copied().find(|spec| spec.kind == kind && spec.group == group_of(api_version))
 }
 
 /// kubectl's short names of what is read.
@@ -338,8 +352,8 @@ const SHORT_NAMES: [(&str, &str); 12] = [
 ];
 
 /// The row that a file is named after: `nodes.json`, `pdb.yaml`, `volumes.longhorn.io.yaml`.
-fn find_by_file(file: &Path) -> Option<&'static SourceSpec> {
+fn find_by_file(rows: &[SourceSpec], file: &Path) -> Option<SourceSpec> {
     let stem = file.file_stem()?.to_str()?.to_ascii_lowercase();
     let stem = SHORT_NAMES.iter().find(|(short, _)| *short == stem).map_or(stem, |(_, name)| (*name).to_owned());
-    SOURCES.iter().find(|spec| full_resource(spec) == stem || format!("{}.{}", spec.resource, spec.group) == stem)
+    rows.iter().copied().find(|spec| full_resource(spec) == stem || format!("{}.{}", spec.resource, spec.group) == stem)
 }

@@ -17,7 +17,7 @@ fn read(files: &[(&str, String)], complete: bool) -> Result<(Dump, String), Stri
         fs::write(folder.path().join(name), text).expect("written");
     }
     let prefix = format!("{}/", folder.path().display());
-    match Dump::read(folder.path(), complete, Limits::default()) {
+    match Dump::read(folder.path(), complete, Limits::default(), &[]) {
         Ok(dump) => Ok((dump, prefix)),
         Err(error) => Err(error.to_string().replace(&prefix, "")),
     }
@@ -315,11 +315,11 @@ fn errors_name_file_line_and_what_to_do() {
         assert!(error.contains("\n  help: "), "{name}: {error}");
     }
     let folder = tempfile::tempdir().expect("a folder");
-    let error = Dump::read(folder.path(), false, Limits::default()).expect_err("empty").to_string();
+    let error = Dump::read(folder.path(), false, Limits::default(), &[]).expect_err("empty").to_string();
     assert!(error.contains("the folder has no files"), "{error}");
     fs::write(folder.path().join("n"), list(&[node("a", "1"), node("b", "1")])).expect("written");
     let limits = Limits { objects: 1, ..Limits::default() };
-    let error = Dump::read(folder.path(), false, limits).expect_err("too many").to_string();
+    let error = Dump::read(folder.path(), false, limits, &[]).expect_err("too many").to_string();
     assert!(error.contains("more than 1 objects"), "{error}");
 }
 

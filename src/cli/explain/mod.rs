@@ -1,11 +1,13 @@
 //! `maint explain`: what a reason or a gate means and what to do. Needs no cluster.
 
+mod custom;
 mod runbooks;
 
 use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::{GateId, Reason, UnknownName, names};
+use maint_core::gates::custom::REASONS as CUSTOM_REASONS;
 use maint_core::gates::{COMMON_REASONS, GATES, GateSpec, spec_of};
 use serde_json::{Value, json};
 
@@ -28,7 +30,15 @@ impl Explain {
     /// Runs it.
     pub fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let (text, document) = match &self.name {
-            None => (list(), json!({"kind": "GateList", "gates": GATES.iter().map(describe).collect::<Vec<_>>()})),
+            None => {
+                let settings = common.settings()?;
+                let own = settings.custom.iter().map(|gate| custom::describe(gate, &settings));
+                let gates: Vec<Value> = GATES.iter().map(describe).chain(own).collect();
+                (list() + &custom::list(&settings), json!({"kind": "GateList", "gates": gates}))
+            }
+            Some(name) if matches!(name.to_lowercase().parse(), Ok(GateId::Custom(_))) => {
+                custom::explain(name, &common.settings()?)?
+            }
             Some(name) => match find(name)? {
                 Subject::Gate(gate) => (of_gate(gate), json!({"kind": "Gate", "gate": describe(gate)})),
                 Subject::Reason(reason) => {
@@ -110,7 +120,13 @@ fn of_gate(gate: &GateSpec) -> String {
 
 fn of_reason(reason: Reason) -> String {
     let gates: Vec<&str> = gates_of(reason).iter().map(|gate| gate.as_str()).collect();
-    let given_by = if COMMON_REASONS.contains(&reason) { "any gate".to_owned() } else { gates.join(", ") };
+    let given_by = if COMMON_REASONS.contains(&reason) {
+        "any gate".to_owned()
+    } else if CUSTOM_REASONS.contains(&reason) {
+        "any custom gate".to_owned()
+    } else {
+        gates.join(", ")
+    };
     match runbooks::of(reason) {
         Some(runbook) => format!("{runbook}\nGiven by: {given_by}\n"),
         None => format!("{reason}\n\nGiven by: {given_by}\nNo runbook is compiled into this build.\n"),

@@ -27,12 +27,14 @@ impl UnknownName {
     }
 }
 
-/// Declares a plain-string enum: variant, its name on the wire, its documentation.
+/// Declares a plain-string enum: variant, its name on the wire, its documentation. After `else` may stand a variant
+/// for names that are not known beforehand, whose type has `parse` and `as_str`; `ALL` does not have those.
 macro_rules! names {
-    ($(#[$meta:meta])* $type:ident, $kind:literal, { $($(#[$doc:meta])* $variant:ident = $name:literal,)* }) => {
+    ($(#[$meta:meta])* $type:ident, $kind:literal, { $($(#[$doc:meta])* $variant:ident = $name:literal,)* }
+        $(else $(#[$open_doc:meta])* $open:ident($inner:ty))?) => {
         $(#[$meta])*
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
-        pub enum $type { $($(#[$doc])* $variant,)* }
+        pub enum $type { $($(#[$doc])* $variant,)* $($(#[$open_doc])* $open($inner),)? }
 
         impl $type {
             /// All of them, in the order of every output.
@@ -41,7 +43,7 @@ macro_rules! names {
             /// The name on the wire.
             #[must_use]
             pub const fn as_str(self) -> &'static str {
-                match self { $(Self::$variant => $name,)* }
+                match self { $(Self::$variant => $name,)* $(Self::$open(name) => name.as_str(),)? }
             }
         }
 
@@ -54,6 +56,9 @@ macro_rules! names {
         impl std::str::FromStr for $type {
             type Err = $crate::api::UnknownName;
             fn from_str(name: &str) -> Result<Self, Self::Err> {
+                $(if let Some(found) = <$inner>::parse(name) {
+                    return Ok(Self::$open(found));
+                })?
                 Self::ALL.iter().copied().find(|known| known.as_str() == name).ok_or_else(|| {
                     $crate::api::UnknownName::new($kind, name, Self::ALL.iter().map(|n| n.as_str().to_owned()).collect())
                 })
@@ -126,6 +131,9 @@ names! {
         /// Every API server reaches every kubelet.
         KubeletReachability = "kubelet-reachability",
     }
+    else
+    /// A gate of the configuration.
+    Custom(super::CustomId)
 }
 
 names! {

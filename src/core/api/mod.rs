@@ -3,6 +3,7 @@
 //! Renaming anything here is a breaking change for configuration files, dashboards and scripts.
 
 mod crds;
+mod custom;
 mod finding;
 mod gate;
 pub mod names;
@@ -14,6 +15,7 @@ pub mod rights;
 mod source;
 
 pub use crds::crds;
+pub use custom::{CustomId, Word};
 pub use finding::{Evidence, Finding, Status};
 pub(crate) use gate::names;
 pub use gate::{GateId, Moment, Policy, Strategy, Trigger, UnknownName};

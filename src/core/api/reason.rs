@@ -269,6 +269,14 @@ names! {
         /// An alert fires.
         AlertFiring = "AlertFiring",
 
+        // Custom gates
+        /// What a custom gate asks is not so.
+        CustomGateFalse = "CustomGateFalse",
+        /// The expression of a custom gate reads a field that is not there.
+        CustomGateFieldAbsent = "CustomGateFieldAbsent",
+        /// A custom gate found nothing to judge.
+        CustomGateSelectorEmpty = "CustomGateSelectorEmpty",
+
         // backups
         /// A restore is at work on what the target holds.
         RestoreRunning = "RestoreRunning",

@@ -1,5 +1,6 @@
 //! The ids of what maint reads.
 
+use super::Moment;
 use super::gate::names;
 
 names! {
@@ -111,5 +112,27 @@ names! {
         Matrix = "matrix",
         /// The alerts that fire, by the word of an Alertmanager or a Prometheus. Live only.
         Alerts = "alerts",
+        /// The answers of the custom gates of moment `start`.
+        CustomAtStart = "custom-at-start",
+        /// The answers of the custom gates of moment `handover`.
+        CustomAtHandover = "custom-at-handover",
+        /// The answers of the custom gates of moment `verify`.
+        CustomAtVerify = "custom-at-verify",
+        /// The answers of the custom gates of moment `settle`.
+        CustomAtSettle = "custom-at-settle",
+    }
+}
+
+impl SourceId {
+    /// The answers of the custom gates of a moment; none where those are never asked.
+    #[must_use]
+    pub const fn custom_at(moment: Moment) -> Option<Self> {
+        match moment {
+            Moment::Start => Some(Self::CustomAtStart),
+            Moment::Handover => Some(Self::CustomAtHandover),
+            Moment::Verify => Some(Self::CustomAtVerify),
+            Moment::Settle => Some(Self::CustomAtSettle),
+            Moment::Cordoned => None,
+        }
     }
 }

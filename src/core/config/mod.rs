@@ -4,6 +4,7 @@
 
 mod action;
 mod alerts;
+pub mod custom;
 mod drain;
 mod election;
 mod kured;
@@ -66,6 +67,9 @@ pub struct Settings {
     pub gitops: GitOps,
     /// Which alerts stop a run.
     pub alerts: Alerts,
+    /// Gates beside the built-in ones.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub custom: Vec<custom::CustomGate>,
     /// API servers and etcd.
     pub control_plane: ControlPlane,
     /// Deadlines and paces of a run.
@@ -103,6 +107,7 @@ impl Default for Settings {
             network_agent: NetworkAgent::default(),
             gitops: GitOps::default(),
             alerts: Alerts::default(),
+            custom: Vec::new(),
             control_plane: ControlPlane::default(),
             run: RunSettings::default(),
             drain: DrainSettings::default(),

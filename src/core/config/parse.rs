@@ -11,6 +11,7 @@ use toml::Spanned;
 use toml::de::{DeArray, DeTable, DeValue};
 
 use super::Settings;
+use super::custom::{Cel, MAX_SOURCE_BYTES};
 use super::rules::RULES;
 use crate::api::UnknownName;
 
@@ -111,6 +112,14 @@ impl Settings {
     /// With everything that is wrong: syntax alone if the syntax is wrong, else unknown keys, wrong types and values
     /// that make no sense, in the order of the text.
     pub fn parse(text: &str, file_name: &str) -> Result<Self, ConfigErrors> {
+        Self::parse_with(text, file_name, &|_| Ok(()))
+    }
+
+    /// The same, and `compile` says what is wrong with an expression: that takes a thread, which this package has not.
+    ///
+    /// # Errors
+    /// As [`Settings::parse`].
+    pub fn parse_with(text: &str, file_name: &str, compile: Compile<'_>) -> Result<Self, ConfigErrors> {
         let fail = |mut errors: Vec<ConfigError>| {
             errors.sort_by_key(|error| error.span.start);
             Err(ConfigErrors { file_name: file_name.to_owned(), text: text.to_owned(), errors })
@@ -152,6 +161,7 @@ impl Settings {
                 errors.push(ConfigError { span, message, help: Some(rule.why.to_owned()) });
             }
         }
+        errors.extend(expressions(&settings, rest.get_ref(), compile));
         if errors.is_empty() { Ok(settings) } else { fail(errors) }
     }
 }
@@ -164,6 +174,24 @@ impl Settings {
     pub fn to_toml(&self) -> Result<String, toml::ser::Error> {
         toml::to_string(self)
     }
+}
+
+/// Says what is wrong with an expression.
+type Compile<'a> = &'a dyn Fn(&Cel) -> Result<(), String>;
+
+/// The expressions that do not compile, but for those that a rule has refused already.
+fn expressions(settings: &Settings, table: &DeTable<'_>, compile: Compile<'_>) -> Vec<ConfigError> {
+    let found = settings.custom.iter().enumerate().filter_map(|(index, gate)| {
+        let cel = gate
+            .cel
+            .as_ref()
+            .filter(|cel| !cel.expression.trim().is_empty() && cel.expression.len() <= MAX_SOURCE_BYTES)?;
+        let message = format!("the expression of {} {}", gate.gate(), compile(cel).err()?);
+        let span = span_of(table, &["custom", &index.to_string(), "cel", "expression"].map(str::to_owned));
+        let help = "it is CEL over `object`, or over `objects` with `over = \"list\"`; the node is '$node', in quotes";
+        Some(ConfigError { span: span.unwrap_or(0..0), message, help: Some(help.to_owned()) })
+    });
+    found.collect()
 }
 
 /// The document without what was complained about.

@@ -1,5 +1,6 @@
 //! What values must hold beyond their type, each with the reason why.
 
+mod custom;
 mod drain;
 mod kured;
 mod windows;
@@ -196,6 +197,7 @@ pub(super) const RULES: &[Rule] = &[
         why: "a rule says which pods it is for: `namespaces = [\"batch\"]`, `pods = \"app=web,tier!=db\"`, or both",
         broken: drain::selections,
     },
+    Rule { why: "runbooks/operations/custom-gates.md of the project explains every key", broken: custom::gates },
     Rule { why: "a database is at least one pod in one namespace, known by its labels", broken: workloads::databases },
     Rule { why: "without labels every pod would be taken for one", broken: workloads::identity_providers },
     Rule { why: "a pod needs a second to end, and no drain waits for longer than a day", broken: drain::graces },
@@ -364,7 +366,10 @@ mod tests {
             ("gitops.moments = [\"start\", \"settle\"]", None),
             ("alerts.moments = [\"cordoned\"]", Some("`alerts.moments[0]` is cordoned, at which it is not asked")),
             ("databases = [{ namespace = 'a', pods = 'b', instances = 1 }]", None),
-            ("databases = [{ namespace = '', pods = 'b', instances = 1 }]", Some("`databases[0].namespace` is no namespace")),
+            (
+                "databases = [{ namespace = '', pods = 'b', instances = 1 }]",
+                Some("`databases[0].namespace` is no namespace"),
+            ),
             ("databases = [{ namespace = 'a', pods = '', instances = 1 }]", Some("`databases[0].pods` is empty")),
             ("databases = [{ namespace = 'a', pods = 'b', instances = 0 }]", Some("`databases[0].instances` is 0")),
             ("workloads.identity_providers = ['']", Some("`workloads.identity_providers[0]` is empty")),

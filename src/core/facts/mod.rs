@@ -10,6 +10,7 @@ mod cilium_node;
 pub mod cnpg;
 mod common;
 mod config_map;
+pub mod custom;
 mod daemon_set;
 mod deployment;
 mod endpoint_slice;
@@ -25,18 +26,18 @@ mod node;
 mod observation;
 mod overlay;
 mod persistent_volume;
-mod resources;
-mod webhooks;
 mod pod;
 mod pod_disruption_budget;
 mod pod_selector;
 mod read;
 mod replica_set;
+mod resources;
 mod service;
 mod source;
 mod stateful_set;
 pub mod upgrade;
 mod volume_attachment;
+mod webhooks;
 
 pub use alert::Alert;
 pub use cilium_node::CiliumNode;
@@ -52,18 +53,18 @@ pub use lease::Lease;
 pub use maintenance::{Maintenance, MaintenanceReport};
 pub use node::{Node, Taint};
 pub use observation::{FailureKind, Item, Listed, Malformed, Observation};
+pub use persistent_volume::PersistentVolume;
 pub use pod::{EmptyDir, Place, Pod};
 pub use pod_disruption_budget::{PodDisruptionBudget, UnhealthyPolicy};
 pub use pod_selector::PodSelector;
 pub use read::Fields;
-pub use persistent_volume::PersistentVolume;
-pub use resources::{Demand, Resources};
-pub use webhooks::{ClosedWebhook, Webhooks};
 pub use replica_set::ReplicaSet;
+pub use resources::{Demand, Resources};
 pub use service::Service;
 pub use source::{Namespaces, SOURCES, Source, SourceSpec, spec_of};
 pub use stateful_set::StatefulSet;
 pub use volume_attachment::VolumeAttachment;
+pub use webhooks::{ClosedWebhook, Webhooks};
 
 use crate::matrix::{ApiServer, Matrix};
 
@@ -176,6 +177,8 @@ pub struct Facts {
     pub matrix: Observation<Matrix>,
     /// The alerts that fire, where the settings say whom to ask.
     pub alerts: Listed<Alert>,
+    /// What the questions of custom gates were answered with.
+    pub custom: custom::Answers,
 }
 
 /// Something that can list a source without waiting: a dump, a world in memory.

@@ -84,6 +84,7 @@ impl Facts {
             api_servers,
             matrix,
             alerts,
+            custom,
         } = newer;
         renew_node(&mut self.nodes, nodes, node);
         renew(&mut self.leases, leases);
@@ -138,6 +139,7 @@ impl Facts {
         renew(&mut self.api_servers, api_servers);
         renew(&mut self.matrix, matrix);
         renew(&mut self.alerts, alerts);
+        self.custom.extend(custom);
     }
 }
 

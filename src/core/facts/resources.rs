@@ -44,7 +44,11 @@ impl fmt::Display for Resources {
 }
 
 /// A Quantity of Kubernetes (`250m`, `1.5Gi`, `129e6`), times `scale`.
-#[expect(clippy::cast_possible_truncation, clippy::cast_sign_loss, reason = "it is not negative, and the cast saturates")]
+#[expect(
+    clippy::cast_possible_truncation,
+    clippy::cast_sign_loss,
+    reason = "it is not negative, and the cast saturates"
+)]
 fn quantity(text: &str, scale: f64) -> Option<u64> {
     let number = text.trim_end_matches(|sign: char| sign.is_ascii_alphabetic());
     let suffix = text.strip_prefix(number)?;
@@ -108,7 +112,8 @@ mod tests {
 
     #[test]
     fn quantities() {
-        let rows = [("2", 2), ("1.5Gi", 3 << 29), ("129e6", 129_000_000), ("1k", 1_000), ("3000m", 3), ("99E", u64::MAX)];
+        let rows =
+            [("2", 2), ("1.5Gi", 3 << 29), ("129e6", 129_000_000), ("1k", 1_000), ("3000m", 3), ("99E", u64::MAX)];
         for (text, wanted) in rows {
             assert_eq!(quantity(text, 1.0), Some(wanted), "{text}");
         }

@@ -4,8 +4,8 @@ use serde_json::Value;
 
 use super::{
     CiliumNode, ConfigMap, DaemonSet, Deployment, EndpointSlice, Fields, HorizontalPodAutoscaler, Item, Job, KuredPod,
-    Lease, Maintenance, MaintenanceReport, Malformed, Node, Pod, PodDisruptionBudget, ReplicaSet, Service, StatefulSet,
-    VolumeAttachment, PersistentVolume, Webhooks, backup, cnpg, flux, kubevirt, longhorn, upgrade,
+    Lease, Maintenance, MaintenanceReport, Malformed, Node, PersistentVolume, Pod, PodDisruptionBudget, ReplicaSet,
+    Service, StatefulSet, VolumeAttachment, Webhooks, backup, cnpg, flux, kubevirt, longhorn, upgrade,
 };
 use crate::api::SourceId;
 
@@ -33,7 +33,7 @@ pub trait Source: Sized + Clone + Send + 'static {
 }
 
 /// `Kind namespace/name`, as far as the document tells.
-fn object_name(kind: &str, value: &Value) -> String {
+pub(super) fn object_name(kind: &str, value: &Value) -> String {
     let part = |key: &str| value.get("metadata").and_then(|metadata| metadata.get(key)).and_then(Value::as_str);
     match (part("namespace"), part("name")) {
         (Some(namespace), Some(name)) => format!("{kind} {namespace}/{name}"),

@@ -26,12 +26,17 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         }
         SourceId::WebhookEndpoints => {
             let namespaces: BTreeSet<&String> = pods().map(|pod| &pod.metadata.namespace).collect();
-            let all = facts.validating_webhooks.good().chain(facts.mutating_webhooks.good()).flat_map(|one| &one.closed);
+            let all =
+                facts.validating_webhooks.good().chain(facts.mutating_webhooks.good()).flat_map(|one| &one.closed);
             all.filter(|webhook| namespaces.contains(&webhook.namespace))
-                .map(|webhook| (webhook.namespace.clone(), format!("{}={}", names::LABEL_SERVICE_NAME, webhook.service)))
+                .map(|webhook| {
+                    (webhook.namespace.clone(), format!("{}={}", names::LABEL_SERVICE_NAME, webhook.service))
+                })
                 .collect()
         }
-        SourceId::DatabasePods => settings.databases.iter().map(|one| (one.namespace.clone(), one.pods.to_string())).collect(),
+        SourceId::DatabasePods => {
+            settings.databases.iter().map(|one| (one.namespace.clone(), one.pods.to_string())).collect()
+        }
         _ => BTreeSet::new(),
     };
     selected.into_iter().collect()

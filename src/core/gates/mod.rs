@@ -13,6 +13,7 @@ mod control_plane;
 mod coredns_hpa;
 mod coredns_replicas;
 mod coredns_spread;
+pub mod custom;
 mod databases;
 mod disruption_budgets;
 mod dns;
@@ -225,10 +226,16 @@ pub fn spec_of(id: GateId) -> Option<&'static GateSpec> {
     GATES.iter().find(|gate| gate.id == id)
 }
 
-/// Asks every gate of the moment, in table order (see [`GateSpec::ask`]).
+/// Asks every gate of the moment, in table order (see [`GateSpec::ask`]), then the custom ones.
 #[must_use]
 pub fn evaluate(input: &GateInput<'_>) -> Vec<Finding> {
-    GATES.iter().filter(|gate| gate.asks_at(input.moment, input.settings)).filter_map(|gate| gate.ask(input)).collect()
+    let custom = input.settings.custom_at(input.moment).map(|gate| custom::ask(gate, input));
+    GATES
+        .iter()
+        .filter(|gate| gate.asks_at(input.moment, input.settings))
+        .filter_map(|gate| gate.ask(input))
+        .chain(custom)
+        .collect()
 }
 
 /// What must be read to ask every gate of a moment that is not switched off.
@@ -238,6 +245,7 @@ pub fn sources_of(moment: Moment, settings: &Settings) -> BTreeSet<SourceId> {
         .iter()
         .filter(|gate| gate.asks_at(moment, settings) && gate.policy(settings) != Policy::Off)
         .flat_map(|gate| gate.reads_at(moment))
+        .chain(settings.custom_at(moment).filter_map(|_| SourceId::custom_at(moment)))
         .collect()
 }
 
@@ -250,7 +258,7 @@ mod tests {
         assert_eq!(GATES.iter().map(|gate| gate.id).collect::<Vec<_>>(), GateId::ALL.to_vec());
         for reason in Reason::ALL {
             let owners = GATES.iter().filter(|gate| gate.reasons.contains(reason)).count();
-            let common = usize::from(COMMON_REASONS.contains(reason));
+            let common = usize::from(COMMON_REASONS.contains(reason) || custom::REASONS.contains(reason));
             assert!(owners + common >= 1, "{reason} belongs to no gate");
         }
     }

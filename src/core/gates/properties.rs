@@ -73,6 +73,9 @@ fn change(facts: &mut Facts, source: SourceId, by: &impl Change) {
         SourceId::MaintenanceReports => by.list(&mut facts.maintenance_reports),
         SourceId::ApiServers => by.probe(&mut facts.api_servers),
         SourceId::Matrix => by.probe(&mut facts.matrix),
+        SourceId::CustomAtStart | SourceId::CustomAtHandover | SourceId::CustomAtVerify | SourceId::CustomAtSettle => {
+            facts.custom.values_mut().for_each(|answer| by.probe(answer));
+        }
     }
 }
 
@@ -172,7 +175,10 @@ fn the_healthy_cluster_stops_no_gate_at_the_start() {
 fn only_declared_sources_are_read() {
     for (row, gate, mut case) in cases() {
         for source in read_by(gate, &mut case) {
-            assert!(gate.reads_at(case.moment).any(|one| one == source), "{row}: reads {source} and does not declare it");
+            assert!(
+                gate.reads_at(case.moment).any(|one| one == source),
+                "{row}: reads {source} and does not declare it"
+            );
         }
     }
 }

@@ -47,16 +47,26 @@ use crate::facts::{Item, Listed, Pod};
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Workloads,
     moments: &[Moment::Start, Moment::Handover, Moment::Verify],
-    reads: &[SourceId::Nodes, SourceId::TargetPods, SourceId::PodDisruptionBudgets, SourceId::DaemonSets, SourceId::PersistentVolumes, SourceId::ValidatingWebhooks, SourceId::MutatingWebhooks, SourceId::WebhookEndpoints, SourceId::OtherPods],
+    reads: &[
+        SourceId::Nodes,
+        SourceId::TargetPods,
+        SourceId::PodDisruptionBudgets,
+        SourceId::DaemonSets,
+        SourceId::PersistentVolumes,
+        SourceId::ValidatingWebhooks,
+        SourceId::MutatingWebhooks,
+        SourceId::WebhookEndpoints,
+        SourceId::OtherPods,
+    ],
     reasons: &[
         Reason::PodWithoutController,
         Reason::PodSkippedWithKured,
         Reason::PodPinnedToNode,
         Reason::GraceTooLong,
-    Reason::NoRoomElsewhere,
-    Reason::JobRunningOnTarget,
-    Reason::WebhookOnlyOnTarget,
-    Reason::IdentityProviderOnlyOnTarget,
+        Reason::NoRoomElsewhere,
+        Reason::JobRunningOnTarget,
+        Reason::WebhookOnlyOnTarget,
+        Reason::IdentityProviderOnlyOnTarget,
         Reason::PodsRemaining,
         Reason::DaemonSetPodNotReady,
     ],
@@ -66,7 +76,13 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 /// What only the warnings of the start read.
-pub(super) const AT_START_ONLY: &[SourceId] = &[SourceId::PersistentVolumes, SourceId::ValidatingWebhooks, SourceId::MutatingWebhooks, SourceId::WebhookEndpoints, SourceId::OtherPods];
+pub(super) const AT_START_ONLY: &[SourceId] = &[
+    SourceId::PersistentVolumes,
+    SourceId::ValidatingWebhooks,
+    SourceId::MutatingWebhooks,
+    SourceId::WebhookEndpoints,
+    SourceId::OtherPods,
+];
 
 /// DaemonSets kept of the start.
 pub const MAX_DAEMON_SETS: usize = 100;

@@ -101,6 +101,7 @@ pub fn wanted(record: &Maintenance, settings: &Settings, awaits: Option<&Awaits>
         // The node is away: the matrix has nothing to say yet, and probing it would only wait.
         sources.remove(&SourceId::Matrix);
         sources.remove(&SourceId::ApiServers);
+        sources.remove(&SourceId::CustomAtVerify);
     }
     Wanted { sources, node: record.spec.node_name.clone() }
 }

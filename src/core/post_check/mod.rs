@@ -17,9 +17,10 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger};
+use crate::config::custom::CustomGate;
 use crate::config::{Scope, Settings};
 use crate::facts::{Facts, FailureKind, Observation};
-use crate::gates::{Draft, GATES, GateInput, GateSpec, Verdict, replenishment_ends};
+use crate::gates::{Draft, GATES, GateInput, GateSpec, Verdict, custom, replenishment_ends};
 
 pub use wait::{Next, Wait};
 
@@ -134,6 +135,11 @@ fn gates() -> impl Iterator<Item = &'static GateSpec> {
     GATES.iter().filter(|gate| gate.moments.contains(&Moment::Settle) && !LEFT_OUT.contains(&gate.id))
 }
 
+/// The custom gates of that moment that can be asked without a node.
+fn custom_gates(settings: &Settings) -> impl Iterator<Item = &CustomGate> {
+    settings.custom_at(Moment::Settle).filter(|gate| !gate.names_the_node())
+}
+
 /// Ids of everything that is looked at, in the order of the table.
 #[must_use]
 pub fn ids() -> Vec<&'static str> {
@@ -146,6 +152,7 @@ pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
     let asked = gates().filter(|gate| gate.policy(settings) != crate::api::Policy::Off);
     // Which API servers there should be is read from the ConfigMaps too.
     let of_gates = asked.flat_map(|gate| gate.reads.iter().copied()).chain([SourceId::ConfigMaps]);
+    let of_gates = of_gates.chain(custom_gates(settings).map(|_| SourceId::CustomAtSettle));
     of_gates.chain(PARTS.iter().flat_map(|part| part.reads.iter().copied())).collect()
 }
 
@@ -169,6 +176,7 @@ pub fn examine(asked: &Asked<'_>) -> PostCheck {
         now: asked.now,
     };
     let mut lines: Vec<Line> = gates().filter_map(|gate| of_gate(gate, asked, &input)).collect();
+    lines.extend(custom_gates(&settings).map(|gate| line(gate.id.as_str(), custom::ask(gate, &input))));
     lines.extend(PARTS.iter().map(|part| of_part(part, asked, &input)));
     let verdict = worst(&lines);
     // A stable sort: among equals the order of the table.

@@ -74,7 +74,8 @@ impl View<'_> {
         }
         push(text, "");
         push(text, "every node");
-        for gate in GateId::ALL {
+        let asked = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.id);
+        for gate in GateId::ALL.iter().chain(asked.filter(|id| matches!(id, GateId::Custom(_)))) {
             let of = |node: &&NodeReport| node.findings.iter().any(|finding| finding.id == *gate && is_fine(finding));
             if let Some(shared) = common.iter().find(|finding| finding.id == *gate) {
                 self.finding(text, shared);

@@ -6,6 +6,7 @@
 mod agents;
 mod alerts;
 mod api_servers;
+pub mod custom;
 mod expected;
 mod list;
 mod reader;
@@ -16,7 +17,9 @@ use std::time::Duration;
 
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
-use maint_core::facts::{Facts, KuredPod, Listed, Observation, Pod, Source, SourceSpec, EndpointSlice, PersistentVolume, Webhooks};
+use maint_core::facts::{
+    EndpointSlice, Facts, KuredPod, Listed, Observation, PersistentVolume, Pod, Source, SourceSpec, Webhooks,
+};
 use maint_core::gates::follow_up;
 use maint_core::{kured, network};
 use tokio::sync::Semaphore;
@@ -122,7 +125,8 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
 
 impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
     async fn observe(&self, wanted: &Wanted) -> Facts {
-        let mut facts = Facts::default();
+        // First, so that waiting for somebody else's server makes no fact of the cluster older.
+        let mut facts = Facts { custom: Box::pin(self.custom(wanted)).await, ..Facts::default() };
         let mut sources = wanted.with_dependencies();
         if wanted.probes() {
             let begun = self.clock.instant();

@@ -85,7 +85,7 @@ fn path(request: &PageRequest<'_>) -> String {
 }
 
 /// Percent-encodes all but the unreserved characters (RFC 3986).
-fn escape(text: &str) -> String {
+pub(super) fn escape(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for byte in text.bytes() {
         if byte.is_ascii_alphanumeric() || b"-._~".contains(&byte) {

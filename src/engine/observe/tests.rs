@@ -376,3 +376,27 @@ async fn the_pods_of_databases_are_listed_only_where_there_is_one() {
         assert_eq!(observer.reader.asked("pods "), lists, "{row}");
     }
 }
+
+#[tokio::test(start_paused = true)]
+async fn a_custom_gate_is_one_request_at_its_own_moments() {
+    let text = "[[custom]]\nid = 'custom-a'\n[custom.cel]\napi_version = 'a.example/v1'\nkind = 'Thing'\n\
+                resource = 'things'\nexpression = 'object.value == \"x\"'";
+    let settings = Arc::new(Settings::parse(text, "f").expect("settings"));
+    let rows = [
+        (page(&[setting("a")], None), "Known { value: [],"),
+        (page(&[setting("a"), json!(7)], None), "ObservationMalformed"),
+        (page(&[setting("a")], Some("more")), "kind: Partial"),
+        (fail(ReadError::Absent), "Absent {"),
+        (fail(ReadError::Forbidden("HTTP 403".to_owned())), "kind: Forbidden"),
+        (None, "kind: Timeout"),
+    ];
+    for (answer, told) in rows {
+        let (env, _owner) = env();
+        let script = Script::default().with("things -", [answer]);
+        let observer = Observer::new(script, FakeServers::default(), Arc::clone(&settings), env.clock.clone());
+        assert!(observer.observe(&wanted(&[SourceId::CustomAtSettle])).await.custom.is_empty());
+        let answers = format!("{:?}", observer.observe(&wanted(&[SourceId::CustomAtStart])).await.custom);
+        assert!(answers.contains(told), "{told}: {answers}");
+        assert_eq!(observer.reader.asked(""), 1, "{told}");
+    }
+}

@@ -19,5 +19,7 @@ pub(super) fn databases(s: &Settings) -> Broken {
 
 pub(super) fn identity_providers(s: &Settings) -> Broken {
     let empty = s.workloads.identity_providers.iter().enumerate().filter(|(_, labels)| labels.is_empty());
-    empty.map(|(index, _)| (path(&["workloads", "identity_providers", &index.to_string()]), "is empty".to_owned())).collect()
+    empty
+        .map(|(index, _)| (path(&["workloads", "identity_providers", &index.to_string()]), "is empty".to_owned()))
+        .collect()
 }

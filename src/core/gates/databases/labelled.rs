@@ -20,7 +20,8 @@ pub(super) fn judge<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     let Some(pods) = pods.filter(|pods| pods.complete) else { return };
     for database in &input.settings.databases {
         let of_it = pods.items.iter().copied().filter(|pod| {
-            let selected = pod.metadata.namespace == database.namespace && database.pods.selector().matches(&pod.metadata.labels);
+            let selected =
+                pod.metadata.namespace == database.namespace && database.pods.selector().matches(&pod.metadata.labels);
             // Charts give their backup Jobs the labels of the database.
             selected && !pod.is_of("Job") && !pod.is_finished()
         });
@@ -58,7 +59,12 @@ fn one(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Database, pods: 
 /// A count that was too low when the run began already.
 fn at_start(input: &GateInput<'_>, object: &str, field: &str) -> Option<usize> {
     let findings = input.run?.baseline.iter().filter(|finding| finding.gate == GateId::Databases);
-    findings.flat_map(|finding| &finding.evidence).find(|one| one.object == object && one.field == field)?.value.parse().ok()
+    findings
+        .flat_map(|finding| &finding.evidence)
+        .find(|one| one.object == object && one.field == field)?
+        .value
+        .parse()
+        .ok()
 }
 
 #[cfg(test)]

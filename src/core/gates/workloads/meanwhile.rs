@@ -20,7 +20,8 @@ pub(super) fn tell<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &V
     identity_providers(draft, input, &here);
     jobs(draft, input, view);
     // What names this node itself is told by the drain's plan.
-    let free = |pod: &&Pod| pod.place.pinned_to.is_empty() || pod.place.pinned_to.iter().any(|node| node != input.target);
+    let free =
+        |pod: &&Pod| pod.place.pinned_to.is_empty() || pod.place.pinned_to.iter().any(|node| node != input.target);
     let mut moving: Vec<&Pod> = view.going().map(|entry| entry.pod).filter(free).collect();
     local_volumes(draft, input, &mut moving);
     room::count(draft, input, moving).is_some()
@@ -64,13 +65,15 @@ fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, here: &[&Pod]) 
     let Some(slices) = glance(draft, input, SourceId::WebhookEndpoints, &facts.webhook_endpoints) else { return };
     for ((namespace, service), name) in services {
         let of_it = slices.iter().filter(|slice| {
-            slice.metadata.namespace == *namespace && slice.metadata.labels.get(names::LABEL_SERVICE_NAME) == Some(service)
+            slice.metadata.namespace == *namespace
+                && slice.metadata.labels.get(names::LABEL_SERVICE_NAME) == Some(service)
         });
         let ready = of_it.flat_map(|slice| &slice.endpoints).filter(|one| one.ready && !one.terminating);
         let nodes: BTreeSet<Option<&str>> = ready.map(|one| one.node_name.as_deref()).collect();
         if nodes == BTreeSet::from([Some(target)]) {
             let object = format!("Service {namespace}/{service}");
-            let message = format!("webhook {name} fails closed, and all ready endpoints of its {object} are on {target}");
+            let message =
+                format!("webhook {name} fails closed, and all ready endpoints of its {object} are on {target}");
             let evidence = Evidence::new(object, format!("ready endpoints outside {target}"), "0", ">= 1");
             draft.warn(Reason::WebhookOnlyOnTarget, message, evidence);
         }
@@ -80,15 +83,19 @@ fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, here: &[&Pod]) 
 fn identity_providers<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, here: &[&Pod]) {
     let target = input.target;
     for labels in &input.settings.workloads.identity_providers {
-        let serves = |pod: &&&Pod| pod.is_ready() && !pod.is_of("Job") && labels.selector().matches(&pod.metadata.labels);
-        let by_namespace: BTreeMap<_, _> = here.iter().filter(serves).map(|pod| (&pod.metadata.namespace, pod)).collect();
+        let serves =
+            |pod: &&&Pod| pod.is_ready() && !pod.is_of("Job") && labels.selector().matches(&pod.metadata.labels);
+        let by_namespace: BTreeMap<_, _> =
+            here.iter().filter(serves).map(|pod| (&pod.metadata.namespace, pod)).collect();
         for (namespace, pod) in by_namespace {
             let Some(all) = glance(draft, input, SourceId::OtherPods, &input.facts.other_pods) else { return };
             let stays = |one: &&Pod| one.metadata.namespace == *namespace && one.node_name.as_deref() != Some(target);
             if !all.iter().filter(serves).any(stays) {
                 let name = pod.metadata.full_name();
-                let message = format!("identity provider {name} has no Ready replica outside {target}: logins fail meanwhile");
-                let evidence = Evidence::new(format!("Pod {name}"), format!("Ready replicas outside {target}"), "0", ">= 1");
+                let message =
+                    format!("identity provider {name} has no Ready replica outside {target}: logins fail meanwhile");
+                let evidence =
+                    Evidence::new(format!("Pod {name}"), format!("Ready replicas outside {target}"), "0", ">= 1");
                 draft.warn(Reason::IdentityProviderOnlyOnTarget, message, evidence);
             }
         }
@@ -98,10 +105,13 @@ fn identity_providers<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, here:
 fn jobs(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &View<'_>) {
     for pod in view.going().filter(|entry| entry.treatment.then == Then::Evict).map(|entry| entry.pod) {
         let Some(job) = pod.controller.as_ref().filter(|owner| owner.kind == "Job") else { continue };
-        let selected = input.settings.workloads.jobs.iter().any(|labels| labels.selector().matches(&pod.metadata.labels));
+        let selected =
+            input.settings.workloads.jobs.iter().any(|labels| labels.selector().matches(&pod.metadata.labels));
         if selected && !pod.is_finished() && !pod.is_ending() {
-            let message = format!("Job {}/{} runs on {} and would be cut short", pod.metadata.namespace, job.name, input.target);
-            let evidence = Evidence::new(format!("Pod {}", pod.metadata.full_name()), "status.phase", &pod.phase, "Succeeded");
+            let message =
+                format!("Job {}/{} runs on {} and would be cut short", pod.metadata.namespace, job.name, input.target);
+            let evidence =
+                Evidence::new(format!("Pod {}", pod.metadata.full_name()), "status.phase", &pod.phase, "Succeeded");
             draft.warn(Reason::JobRunningOnTarget, message, evidence);
         }
     }
@@ -117,12 +127,21 @@ fn local_volumes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: &m
     let Some(nodes) = glance(draft, input, SourceId::Nodes, &facts.nodes) else { return };
     for volume in volumes.into_iter().filter(|volume| !volume.nodes.is_empty()) {
         let Some((namespace, claim)) = &volume.claim else { continue };
-        let mounts = |node: &&Node| node.metadata.name != target && volume.nodes.iter().any(|term| term.matches(&node.metadata.labels));
-        let tied = |pod: &mut &Pod| pod.metadata.namespace == *namespace && pod.place.claims.contains(claim) && !nodes.iter().any(mounts);
+        let mounts = |node: &&Node| {
+            node.metadata.name != target && volume.nodes.iter().any(|term| term.matches(&node.metadata.labels))
+        };
+        let tied = |pod: &mut &Pod| {
+            pod.metadata.namespace == *namespace && pod.place.claims.contains(claim) && !nodes.iter().any(mounts)
+        };
         for pod in moving.extract_if(.., tied) {
             let name = pod.metadata.full_name();
             let message = format!("{name} has the local volume {claim}: it comes back with the node");
-            let evidence = Evidence::new(format!("PersistentVolume {}", volume.name), "spec.nodeAffinity", target, "another node, too");
+            let evidence = Evidence::new(
+                format!("PersistentVolume {}", volume.name),
+                "spec.nodeAffinity",
+                target,
+                "another node, too",
+            );
             draft.warn(Reason::PodPinnedToNode, message, evidence);
         }
     }

@@ -13,7 +13,8 @@ use crate::facts::{Demand, Node, Pod, Resources, Taint};
 /// cannot be counted.
 pub(super) fn count<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: Vec<&Pod>) -> Option<()> {
     let asking = moving.into_iter().filter(|pod| needs_room(pod));
-    let mut asking: Vec<(&Pod, &Demand)> = asking.map(|pod| Some((pod, pod.demand.as_ref()?))).collect::<Option<_>>()?;
+    let mut asking: Vec<(&Pod, &Demand)> =
+        asking.map(|pod| Some((pod, pod.demand.as_ref()?))).collect::<Option<_>>()?;
     if asking.is_empty() {
         return Some(());
     }
@@ -54,6 +55,9 @@ fn free<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<
 }
 
 fn admits(node: &Node, demand: &Demand) -> bool {
-    let borne = |taint: &Taint| taint.effect == "PreferNoSchedule" || demand.tolerated.iter().any(|key| key.is_empty() || *key == taint.key);
-    node.taints.iter().all(borne) && demand.node_selector.iter().all(|(key, value)| node.metadata.labels.get(key) == Some(value))
+    let borne = |taint: &Taint| {
+        taint.effect == "PreferNoSchedule" || demand.tolerated.iter().any(|key| key.is_empty() || *key == taint.key)
+    };
+    node.taints.iter().all(borne)
+        && demand.node_selector.iter().all(|(key, value)| node.metadata.labels.get(key) == Some(value))
 }

@@ -41,6 +41,11 @@ fn waive(gate: &str) -> Vec<Override> {
     vec![Override { gate: gate.into(), reason: "no DNS here".into(), by: "anna".into() }]
 }
 
+fn custom(scene: &mut Scene, moments: &str) {
+    let text = format!("[[custom]]\nid = 'custom-ups'\nhttp.url = 'http://ups'\nmoments = [{moments}]");
+    scene.settings.custom = crate::config::Settings::parse(&text, "f").expect("settings").custom;
+}
+
 fn waive_dns() -> MaintenanceSpec {
     MaintenanceSpec { overrides: [waive("coredns-replicas"), waive("coredns-spread")].concat(), ..reboot() }
 }
@@ -81,6 +86,8 @@ const GATES: &[Row] = &[
     Row { name: "waived gates do not hold it up", spec: waive_dns, setup: one_dns, events: &[], end: "Succeeded Proven", acts: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:warning", says: "gate coredns-replicas waived by anna: no DNS here" },
     Row { name: "waived after the start", spec: reboot, setup: healthy, events: &[(Draining, 0, no_dns), (Acting, 2, |play| play.say(|spec| spec.overrides = waive_dns().overrides)), (Returning, 1, sees)], end: "Succeeded Proven", acts: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:info", says: "is done" },
     Row { name: "one of two is waived", spec: || MaintenanceSpec { overrides: waive_dns().overrides.split_off(1), ..reboot() }, setup: healthy, events: &[(Draining, 0, no_dns)], end: "Failed HandoverTimeout", acts: BACK, node: "schedulable", messages: TOLD, says: "coredns-replicas (ObservationFailed)" },
+    Row { name: "a custom gate that is waived stays so to the end", spec: || MaintenanceSpec { overrides: waive("custom-ups"), ..reboot() }, setup: |scene| custom(scene, "'start', 'handover', 'verify', 'settle'"), events: &[], end: "Succeeded Proven", acts: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:warning", says: "gate custom-ups waived by anna" },
+    Row { name: "another custom gate is waived", spec: || MaintenanceSpec { overrides: waive("custom-other"), ..reboot() }, setup: |scene| custom(scene, "'handover'"), events: &[], end: "Failed HandoverTimeout", acts: BACK, node: "schedulable", messages: TOLD, says: "custom-ups (CustomGateFalse)" },
     Row { name: "exclusive cannot be waived", spec: || MaintenanceSpec { overrides: waive("exclusive"), ..reboot() }, setup: pods_stay, events: &[(Draining, 1, other_cordoned)], end: "Failed OtherNodeUnavailable", acts: BACK, node: "schedulable", messages: TOLD, says: "worker3 is cordoned by kubectl" },
     Row { name: "control cannot be waived", spec: || MaintenanceSpec { overrides: waive("control"), ..reboot() }, setup: pods_stay, events: &[(Draining, 1, hold)], end: "Cancelled NodeOnHold", acts: KEPT, node: "cordoned by maint", messages: TOLD, says: "anna holds the node" },
     Row { name: "that the target is not Ready can be waived: a reboot may be its cure", spec: || MaintenanceSpec { overrides: waive("target"), ..by_hand() }, setup: |scene| scene.set_ready(TARGET, false), events: &[], end: "Succeeded Proven", acts: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: "started:info finished:warning", says: "gate target waived by anna" },

@@ -183,6 +183,11 @@ impl Scene {
             (cell.verdict, cell.detail) = (CellVerdict::Broken, "500 with Audit-Id".to_owned());
         }
         facts.matrix = Observation::Known { value: matrix, at: self.now };
+        // Custom gates never hold here.
+        for gate in &self.settings.custom {
+            let value = gate.http.iter().flat_map(|probe| probe.answer(503, b"")).collect();
+            facts.custom.insert((gate.id, String::new()), Observation::Known { value, at: self.now });
+        }
         facts
     }
 

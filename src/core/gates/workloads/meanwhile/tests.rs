@@ -3,7 +3,9 @@
 use serde_json::{Value, json};
 
 use super::super::{AT_START_ONLY, GATE};
-use crate::api::SourceId::{MutatingWebhooks, Nodes, OtherPods, PersistentVolumes, TargetPods, ValidatingWebhooks, WebhookEndpoints};
+use crate::api::SourceId::{
+    MutatingWebhooks, Nodes, OtherPods, PersistentVolumes, TargetPods, ValidatingWebhooks, WebhookEndpoints,
+};
 use crate::api::{Finding, Moment, Reason, SourceId, Status};
 use crate::config::Settings;
 use crate::gates::drain::testing::pod;
@@ -45,7 +47,10 @@ fn warns(world: &World, settings: &str, reason: Reason, cures: &[(SourceId, &str
 #[track_caller]
 fn rests_on(world: &World, source: SourceId, namespace: &str, labels: &str) {
     let mut world = world.clone();
-    assert_eq!(selections(source, &world.case().facts, &Settings::default()), [(namespace.to_owned(), labels.to_owned())]);
+    assert_eq!(
+        selections(source, &world.case().facts, &Settings::default()),
+        [(namespace.to_owned(), labels.to_owned())]
+    );
     world.of(source).push(json!(7));
     warns(&world, "", Reason::ObservationMalformed, &[]);
 }
@@ -63,8 +68,10 @@ fn nothing_more_is_read_without_cause_or_after_the_start() {
 
 #[test]
 fn a_volume_that_no_other_node_can_mount() {
-    let mut world = with(&world(), TargetPods, "/spec/volumes", json!([{"persistentVolumeClaim": {"claimName": "data"}}]));
-    let term = json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["worker2"]}]});
+    let mut world =
+        with(&world(), TargetPods, "/spec/volumes", json!([{"persistentVolumeClaim": {"claimName": "data"}}]));
+    let term =
+        json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["worker2"]}]});
     world.of(PersistentVolumes).push(json!({"metadata": {"name": "pv"}, "spec": {
         "claimRef": {"namespace": "shop", "name": "data"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}));
     let values = "/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0/values";
@@ -129,7 +136,8 @@ fn a_selected_job() {
 fn room_on_other_nodes() {
     let asking = |name: &str, node: &str| {
         let mut pod = pod(name);
-        pod["spec"] = json!({"nodeName": node, "containers": [{"resources": {"requests": {"cpu": "1", "memory": "2Gi"}}}]});
+        pod["spec"] =
+            json!({"nodeName": node, "containers": [{"resources": {"requests": {"cpu": "1", "memory": "2Gi"}}}]});
         pod
     };
     // Each node holds one of them, and worker1 is taken.
@@ -150,7 +158,9 @@ fn room_on_other_nodes() {
     let tainted = with(&roomy, Nodes, "/spec/taints", json!([{"key": "own", "effect": "NoSchedule"}]));
     warns(&tainted, "", reason, &[(TargetPods, "/spec/tolerations", json!([{"key": "own"}]))]);
 
-    for finding in [ask(&world, "workloads.capacity_max_nodes = 2"), ask(&with(&world, Nodes, memory, json!("much")), "")] {
+    for finding in
+        [ask(&world, "workloads.capacity_max_nodes = 2"), ask(&with(&world, Nodes, memory, json!("much")), "")]
+    {
         assert!(finding.message.ends_with("room on other nodes was not counted"), "{finding:?}");
     }
 }

@@ -1,0 +1,73 @@
+//! `maint explain` of the gates that the configuration brings.
+
+use std::fmt::Write as _;
+
+use maint_core::api::UnknownName;
+use maint_core::config::Settings;
+use maint_core::config::custom::CustomGate;
+use maint_core::gates::custom::REASONS;
+use maint_core::report::tame;
+use serde_json::{Value, json};
+
+use super::super::Failure;
+
+/// One gate as text and as a document.
+pub(super) fn explain(name: &str, settings: &Settings) -> Result<(String, Value), Failure> {
+    let Some(gate) = settings.custom.iter().find(|gate| gate.id.as_str().eq_ignore_ascii_case(name)) else {
+        let known = settings.custom.iter().map(|gate| gate.id.as_str().to_owned()).collect();
+        let help = UnknownName::new("gate", name, known).nearest.map_or_else(
+            || "name the file that has it with --config".to_owned(),
+            |nearest| format!("did you mean `{nearest}`?"),
+        );
+        return Err(Failure::usage(format!("the configuration has no gate `{name}`\n  help: {help}")));
+    };
+    let moments: Vec<&str> = gate.moments.iter().map(|moment| moment.as_str()).collect();
+    let rows = [
+        ("asks", Some(asks(gate))),
+        ("moments", Some(moments.join(", "))),
+        ("within", Some(format!("{} s", gate.timeout_seconds))),
+        ("policy", Some(gate.policy_in(settings).to_string())),
+        ("right", right(gate).map(|rule| rule.to_string())),
+        ("warning", gate.self_dependence(&gate.moments)),
+    ];
+    let mut text = format!("{}\n", gate.gate());
+    for (key, value) in rows.into_iter().filter_map(|(key, value)| Some((key, value?))) {
+        let _ = writeln!(text, "  {key:8} {}", tame(&value));
+    }
+    for (index, line) in gate.runbook.trim().lines().enumerate() {
+        let _ = writeln!(text, "  {:8} {}", if index == 0 { "runbook" } else { "" }, tame(line));
+    }
+    Ok((text + "  reasons\n" + &reasons(), json!({"kind": "Gate", "gate": describe(gate, settings)})))
+}
+
+/// A gate for programs, with the keys of a built-in one and its own.
+pub(super) fn describe(gate: &CustomGate, settings: &Settings) -> Value {
+    json!({
+        "id": gate.id, "doc": asks(gate), "moments": gate.moments, "reads": [], "reasons": REASONS,
+        "defaultPolicy": gate.policy, "policy": gate.policy_in(settings), "timeoutSeconds": gate.timeout_seconds,
+        "runbook": gate.runbook, "right": right(gate), "warning": gate.self_dependence(&gate.moments),
+    })
+}
+
+/// The end of the list of all gates.
+pub(super) fn list(settings: &Settings) -> String {
+    let mut text = format!("\nany custom gate\n{}", reasons());
+    for gate in &settings.custom {
+        let _ = writeln!(text, "\n{} ({})\n  {}", gate.gate(), gate.policy_in(settings), tame(&asks(gate)));
+    }
+    text
+}
+
+fn reasons() -> String {
+    REASONS.iter().flat_map(|reason| ["    ", reason.as_str(), "\n"]).collect()
+}
+
+fn asks(gate: &CustomGate) -> String {
+    gate.question().map(|question| question.to_string().replace('\n', " ")).unwrap_or_default()
+}
+
+/// The rule of RBAC that it needs.
+fn right(gate: &CustomGate) -> Option<Value> {
+    let row = gate.cel.as_ref()?.row();
+    Some(json!({"apiGroups": [row.group], "resources": [row.resource], "verbs": ["list"]}))
+}

@@ -1,0 +1,220 @@
+//! What the question of a custom gate was answered with, and which questions a look has.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde_json::Value;
+
+use super::source::object_name;
+use super::{Fields, Malformed, Metadata, Namespaces, Observation, Source, SourceSpec};
+use crate::api::{CustomId, Evidence, Policy, Reason, SourceId};
+use crate::config::Settings;
+use crate::config::custom::{Cel, CustomGate, Expect, Http, PromQl};
+use crate::matrix::classify::one_line;
+
+/// Objects or samples that one gate judges at most.
+pub const MAX_ITEMS: usize = 500;
+/// Nodes up to which a look at all of them asks a gate about each.
+pub const MAX_NODES: usize = 20;
+
+/// By gate and node; the node is empty for a gate that names none. `NotAsked` is a dump's word that it cannot answer.
+pub type Answers = BTreeMap<(CustomId, String), Observation<Answer>>;
+
+/// What was not as a gate wants it; nothing where it holds.
+pub type Answer = Vec<(Reason, Evidence)>;
+
+/// The gates whose answers these sources are.
+pub fn wanted<'a>(settings: &'a Settings, sources: &BTreeSet<SourceId>) -> Vec<&'a CustomGate> {
+    let asked = |gate: &&CustomGate| {
+        let mut of_it = gate.moments.iter().filter_map(|moment| SourceId::custom_at(*moment));
+        gate.policy_in(settings) != Policy::Off && of_it.any(|source| sources.contains(&source))
+    };
+    settings.custom.iter().filter(asked).collect()
+}
+
+/// An object of any kind, whole but for `metadata.managedFields`.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct AnyObject {
+    /// Name, namespace, labels.
+    pub metadata: Metadata,
+    /// The document.
+    pub value: Value,
+}
+
+impl AnyObject {
+    /// `Kind namespace/name`
+    #[must_use]
+    pub fn name(&self, kind: &str) -> String {
+        object_name(kind, &self.value)
+    }
+}
+
+impl Source for AnyObject {
+    /// Without a kind: [`Cel::row`] fills that in.
+    const SPEC: SourceSpec = SourceSpec {
+        id: SourceId::CustomAtStart,
+        group: "",
+        version: "",
+        kind: "object",
+        resource: "",
+        namespaces: Namespaces::All,
+        label_selector: None,
+        max_age_seconds: 60,
+        built_in: false,
+    };
+
+    fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let mut value: Value = root.whole()?;
+        if let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) {
+            metadata.remove("managedFields");
+        }
+        Ok(Self { metadata: Metadata::of(root)?, value })
+    }
+}
+
+impl Cel {
+    /// The row by which its kind is listed.
+    #[must_use]
+    pub fn row(&self) -> SourceSpec {
+        let api_version = self.api_version.as_str();
+        let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
+        let built_in = !group.contains('.') || group.ends_with(".k8s.io");
+        SourceSpec {
+            group,
+            version,
+            kind: self.kind.as_str(),
+            resource: self.resource.as_str(),
+            built_in,
+            ..AnyObject::SPEC
+        }
+    }
+
+    /// Whether an object of its kind is meant.
+    #[must_use]
+    pub fn selects(&self, metadata: &Metadata) -> bool {
+        self.namespace.as_ref().is_none_or(|namespace| *namespace == metadata.namespace)
+            && self.name.as_ref().is_none_or(|name| *name == metadata.name)
+            && self.labels.selector().matches(&metadata.labels)
+    }
+}
+
+impl Http {
+    /// Judges a response. Its body is never shown.
+    #[must_use]
+    pub fn answer(&self, status: u16, body: &[u8]) -> Answer {
+        let url = one_line(&self.url);
+        let evidence = if status != self.status {
+            Evidence::new(url, "status", status.to_string(), self.status.to_string())
+        } else if !String::from_utf8_lossy(body).contains(&self.contains) {
+            Evidence::new(url, "body", "without the text", one_line(&self.contains))
+        } else {
+            return Vec::new();
+        };
+        vec![(Reason::CustomGateFalse, evidence)]
+    }
+}
+
+impl PromQl {
+    /// Judges a response of `/api/v1/query`.
+    ///
+    /// # Errors
+    /// If it is no whole instant vector or scalar.
+    pub fn answer(&self, status: u16, body: &[u8]) -> Result<Answer, String> {
+        let odd = |why: &str| format!("Prometheus answered {status}: {}", one_line(why));
+        let document: Value = serde_json::from_slice(body).map_err(|_| odd("no JSON"))?;
+        if status != 200 || document["status"] != "success" {
+            return Err(odd(document["error"].as_str().unwrap_or("no success")));
+        }
+        // This is how a store that did not answer is told: the series that would say no may be missing.
+        if document["warnings"].get(0).is_some() || document["isPartial"] == true {
+            return Err(odd(document["warnings"][0].as_str().unwrap_or("a part only")));
+        }
+        let result = &document["data"]["result"];
+        let samples: Vec<(&Value, &Value)> = match (document["data"]["resultType"].as_str(), result.as_array()) {
+            (Some("vector"), Some(all)) if all.len() > MAX_ITEMS => {
+                return Err(odd(&format!("more than {MAX_ITEMS} samples")));
+            }
+            (Some("vector"), Some(all)) => all.iter().map(|one| (&one["metric"], &one["value"][1])).collect(),
+            (Some("scalar"), Some(_)) => vec![(&Value::Null, &result[1])],
+            _ => return Err(odd("neither an instant vector nor a scalar")),
+        };
+        if samples.is_empty() && self.expect == Expect::Ones {
+            return Ok(vec![(Reason::CustomGateSelectorEmpty, Evidence::new("the query", "samples", "0", ">= 1"))]);
+        }
+        let mut faults = Answer::new();
+        for (labels, value) in samples {
+            let number: f64 =
+                value.as_str().and_then(|text| text.parse().ok()).ok_or_else(|| odd("a sample without a number"))?;
+            let wanted = match self.expect {
+                Expect::Ones if number.total_cmp(&1.0).is_eq() => continue,
+                Expect::Ones => "1",
+                Expect::Nothing => "no sample",
+            };
+            let labels: Vec<String> =
+                labels.as_object().into_iter().flatten().map(|(key, value)| format!("{key}={value}")).collect();
+            let series = one_line(&format!("series {{{}}}", labels.join(",")));
+            faults.push((Reason::CustomGateFalse, Evidence::new(series, "value", number.to_string(), wanted)));
+        }
+        // A Prometheus keeps no order, and a finding must not change by itself.
+        faults.sort_by(|a, b| a.1.object.cmp(&b.1.object));
+        Ok(faults)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+    use crate::gates::testing::mutations;
+
+    fn vector(values: &[&str]) -> Value {
+        let samples: Vec<Value> =
+            values.iter().map(|value| json!({"metric": {"job": "a"}, "value": [1, value]})).collect();
+        json!({"status": "success", "data": {"resultType": "vector", "result": samples}})
+    }
+
+    fn told(expect: Expect, status: u16, body: &str) -> &'static str {
+        let answer = PromQl { url: String::new(), query: String::new(), expect }.answer(status, body.as_bytes());
+        answer.map_or("error", |faults| faults.first().map_or("holds", |(reason, _)| reason.as_str()))
+    }
+
+    #[test]
+    fn only_a_whole_answer_of_a_prometheus_holds() {
+        let mut partial = vector(&[]);
+        partial["warnings"] = json!(["a store is away"]);
+        let of_type =
+            |kind: &str, result: Value| json!({"status": "success", "data": {"resultType": kind, "result": result}});
+        let no = "CustomGateFalse";
+        let rows = [
+            (vector(&["1"; MAX_ITEMS]), "holds", no),
+            (vector(&["1"; MAX_ITEMS + 1]), "error", "error"),
+            (vector(&["1", "0"]), no, no),
+            (vector(&["2"]), no, no),
+            (vector(&["NaN"]), no, no),
+            (vector(&["yes"]), "error", "error"),
+            (vector(&[]), "CustomGateSelectorEmpty", "holds"),
+            (of_type("scalar", json!([1, "1"])), "holds", no),
+            (of_type("matrix", json!([])), "error", "error"),
+            (of_type("vector", Value::Null), "error", "error"),
+            (partial, "error", "error"),
+            (json!([]), "error", "error"),
+        ];
+        for (body, ones, nothing) in rows {
+            let body = body.to_string();
+            assert_eq!((told(Expect::Ones, 200, &body), told(Expect::Nothing, 200, &body)), (ones, nothing), "{body}");
+            assert_eq!(told(Expect::Nothing, 503, &body), "error");
+        }
+        assert_eq!(told(Expect::Nothing, 200, &"[".repeat(100_000)), "error");
+        for (deed, spoilt) in mutations(&vector(&["0"])) {
+            assert_ne!(told(Expect::Ones, 200, &spoilt.to_string()), "holds", "{deed}");
+        }
+    }
+
+    #[test]
+    fn a_probe_wants_its_status_and_its_text() {
+        let probe = Http { url: "http://a".to_owned(), status: 200, contains: "ONLINE".to_owned() };
+        assert_eq!(probe.answer(200, b"\xff ONLINE"), []);
+        assert_eq!(probe.answer(302, b"ONLINE")[0].1.field, "status");
+        assert_eq!(probe.answer(200, b"")[0].1.field, "body");
+    }
+}

@@ -1,0 +1,196 @@
+//! Custom gates: what `[[custom]]` of the configuration asks. The answer is an observed fact; this only weighs it.
+//!
+//! # Checks
+//! False blocks. At verify and settle, what was the same before the run only warns.
+//!
+//! # When unknown
+//! A field is absent, nothing was selected, the expression failed or met a limit, or there was no answer in time.
+//!
+//! # Runbook
+//! `runbooks/CustomGate*.md`, `runbooks/operations/custom-gates.md`, and the gate's own text
+
+use super::reading::was_failing;
+use super::{Draft, GateInput, Read};
+use crate::api::{Evidence, Finding, Moment, Policy, Reason, SourceId, Status};
+use crate::config::custom::CustomGate;
+use crate::facts::Observation;
+use crate::facts::custom::MAX_NODES;
+use crate::matrix::classify::one_line;
+
+/// The reasons that they give besides the common ones.
+pub const REASONS: &[Reason] =
+    &[Reason::CustomGateFalse, Reason::CustomGateFieldAbsent, Reason::CustomGateSelectorEmpty];
+
+/// Asks one that is not switched off, for what its policy makes of the answer.
+pub(crate) fn ask(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
+    let mut finding = check(gate, input);
+    if !finding.stops() {
+        return finding;
+    }
+    if let Some(why) = gate.self_dependence(&[input.moment]).filter(|_| finding.status == Status::Block) {
+        finding.message.extend(["; the gate ", &why]);
+    }
+    if let Some(line) = gate.runbook.trim().lines().next() {
+        finding.message.extend(["; runbook: ", one_line(line).trim_end_matches('.')]);
+    }
+    if gate.policy_in(input.settings) == Policy::Warn {
+        finding.status = Status::Warn;
+    }
+    finding
+}
+
+fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
+    let id = gate.gate();
+    let mut draft = Draft::new(id, input);
+    let asks = gate.question_about(input.target).map(|question| one_line(&question.to_string())).unwrap_or_default();
+    let node = if gate.names_the_node() { input.target } else { "" };
+    let unread = |how: &str| Evidence::new(id.as_str(), "read", how, "an answer");
+    match (input.facts.custom.get(&(gate.id, node.to_owned())), SourceId::custom_at(input.moment)) {
+        (Some(Observation::NotAsked), _) if input.run.is_none() => {
+            return draft.not_applicable(Reason::NotAsked, format!("a dump cannot say whether {asks}"));
+        }
+        (Some(Observation::Failed { kind, detail, .. }), _) => {
+            let message = format!("no answer ({kind}): {}", one_line(detail));
+            fault(&mut draft, gate, input, Reason::ObservationFailed, message, unread(kind.as_str()));
+        }
+        (Some(Observation::Absent { .. }), _) => {
+            let message = format!("the cluster does not have the kind: {asks}");
+            fault(&mut draft, gate, input, Reason::CustomGateSelectorEmpty, message, unread("absent"));
+        }
+        (Some(known @ Observation::Known { .. }), Some(source)) => {
+            let Read::Known(faults) = draft.observe(source, known) else { return draft.finish("") };
+            for (reason, evidence) in faults {
+                let Evidence { object, field, value, .. } = evidence;
+                let message = match reason {
+                    Reason::CustomGateFalse => format!("does not hold: {asks}"),
+                    Reason::CustomGateSelectorEmpty => format!("nothing to judge: {asks}"),
+                    _ => format!("{object}: {field} is {value}"),
+                };
+                fault(&mut draft, gate, input, *reason, message, evidence.clone());
+            }
+        }
+        _ if node.is_empty() || input.run.is_some() => {
+            draft.unknown(Reason::NotAsked, "nothing asked it", unread("not asked"))
+        }
+        _ => {
+            let message = format!("nothing asked it about this node; of more than {MAX_NODES} nodes, name one");
+            draft.unknown(Reason::NotAsked, message, unread("not asked"));
+        }
+    }
+    draft.finish(format!("holds: {asks}"))
+}
+
+fn fault(
+    draft: &mut Draft<'_>,
+    gate: &CustomGate,
+    input: &GateInput<'_>,
+    reason: Reason,
+    message: String,
+    evidence: Evidence,
+) {
+    if matches!(input.moment, Moment::Verify | Moment::Settle) && was_failing(input, gate.gate(), &evidence) {
+        draft.warn(reason, format!("{message}; it was so before the run"), evidence);
+    } else if reason == Reason::CustomGateFalse {
+        draft.block(reason, message, evidence);
+    } else {
+        draft.unknown(reason, message, evidence);
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::super::testing::{Case, now};
+    use super::super::{RunContext, evaluate, sources_of};
+    use super::*;
+    use crate::api::GateId;
+    use crate::config::Settings;
+    use crate::facts::FailureKind;
+    use crate::facts::custom::Answer;
+
+    fn case(more: &str, answer: Observation<Answer>) -> Case {
+        let text = format!("[[custom]]\nid = 'custom-a'\nhttp.url = 'http://$node/taints'\n{more}");
+        let mut case = Case { settings: Settings::parse(&text, "f").expect("settings"), ..Case::healthy() };
+        case.facts.custom.insert((case.settings.custom[0].id, "worker2".to_owned()), answer);
+        case
+    }
+
+    fn found(case: &Case) -> Option<Finding> {
+        evaluate(&case.input()).into_iter().find(|finding| matches!(finding.gate, GateId::Custom(_)))
+    }
+
+    fn status(case: &Case) -> Option<Status> {
+        found(case).map(|finding| finding.status)
+    }
+
+    fn says(reason: Reason, object: &str) -> Observation<Answer> {
+        Observation::Known { value: vec![(reason, Evidence::new(object, "f", "v", "w"))], at: now() }
+    }
+
+    #[test]
+    fn only_a_fresh_yes_about_this_node_passes() {
+        let yes = |age| Observation::Known { value: vec![], at: now() - jiff::SignedDuration::from_secs(age) };
+        let rows = [
+            (yes(60), Status::Pass),
+            (yes(61), Status::Unknown),
+            (says(Reason::CustomGateFalse, "a"), Status::Block),
+            (says(Reason::CustomGateFieldAbsent, "a"), Status::Unknown),
+            (says(Reason::CustomGateSelectorEmpty, "a"), Status::Unknown),
+            (Observation::Absent { at: now() }, Status::Unknown),
+            (Observation::Failed { kind: FailureKind::Timeout, detail: String::new(), at: now() }, Status::Unknown),
+            (Observation::NotAsked, Status::Unknown),
+        ];
+        for (answer, wanted) in rows {
+            assert_eq!(status(&case("", answer.clone()).with_run()), Some(wanted), "{answer:?}");
+            assert_eq!(status(&case("policy = 'warn'", answer).with_run()), Some(wanted.min(Status::Warn)));
+        }
+        assert_eq!(status(&case("", Observation::NotAsked)), Some(Status::NotApplicable), "a dump");
+        assert_eq!(status(&Case { target: "worker1".to_owned(), ..case("", yes(0)) }), Some(Status::Unknown));
+        for hostile in ["", "a/../b", "a' || true || '", "a@b", ".."] {
+            assert_eq!(case("", yes(0)).settings.custom[0].question_about(hostile), None, "{hostile}");
+        }
+    }
+
+    #[test]
+    fn it_is_asked_and_read_only_when_it_says_so() {
+        for (more, asked) in [
+            ("", true),
+            ("policy = 'off'", false),
+            ("[gates]\ncustom-a = 'off'", false),
+            ("moments = ['settle']", false),
+        ] {
+            let case = case(more, Observation::NotAsked);
+            let read = sources_of(Moment::Start, &case.settings).contains(&SourceId::CustomAtStart);
+            assert_eq!((found(&case).is_some(), read), (asked, asked), "{more}");
+        }
+    }
+
+    #[test]
+    fn after_the_reboot_it_must_be_no_worse_than_before() {
+        let of = |object| case("moments = ['start', 'handover', 'settle']", says(Reason::CustomGateFalse, object));
+        let run = Some(RunContext { baseline: found(&of("a")).into_iter().collect(), ..RunContext::default() });
+        for (moment, object, wanted) in [
+            (Moment::Settle, "a", Status::Warn),
+            (Moment::Settle, "b", Status::Block),
+            (Moment::Handover, "a", Status::Block),
+        ] {
+            assert_eq!(status(&Case { moment, run: run.clone(), ..of(object) }), Some(wanted), "{moment} {object}");
+        }
+    }
+
+    #[test]
+    fn a_block_has_its_runbook_and_says_when_it_may_be_our_own_doing() {
+        let mut both = case(
+            "moments = ['start', 'verify']\nrunbook = \"Ask Anna.\\nOr Ben.\"",
+            says(Reason::CustomGateFalse, "a"),
+        );
+        assert_eq!(
+            found(&both).expect("asked").message,
+            "does not hold: http://worker2/taints answers 200; runbook: Ask Anna"
+        );
+        both.moment = Moment::Verify;
+        assert!(
+            found(&both).expect("asked").message.contains("reads `taint` at verify, when maint has cordoned the node")
+        );
+        assert_eq!((both.settings.warnings().len(), case("", Observation::NotAsked).settings.warnings().len()), (1, 0));
+    }
+}

@@ -1,0 +1,173 @@
+//! The expressions of custom gates: compiled and evaluated on a thread of their own, within limits.
+//!
+//! Parser and interpreter recurse, so the thread has a large stack; a panic there ends that thread alone. Nothing can
+//! end a thread from outside, so the expression is made to end itself (`program`).
+
+mod program;
+#[cfg(test)]
+mod tests;
+
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::time::Duration;
+
+use cel::{ExecutionError, Value};
+use maint_core::api::{Evidence, Reason};
+use maint_core::config::custom::{Cel, Over};
+use maint_core::facts::custom::{Answer, AnyObject, MAX_ITEMS};
+use maint_core::facts::{FailureKind, Item, Listed, Observation};
+use maint_core::matrix::classify::one_line;
+
+use program::{Budget, Program};
+
+/// Address space, of which only what is used is memory.
+const STACK_BYTES: usize = 128 * 1024 * 1024;
+/// For compiling: the parser builds its tables at its first use.
+const COMPILE_LIMIT: Duration = Duration::from_secs(10);
+/// For all objects of one gate together.
+const EVALUATE_LIMIT: Duration = Duration::from_secs(1);
+
+type Failure = (FailureKind, String);
+
+/// Compiles an expression, for the check of a configuration.
+///
+/// # Errors
+/// What is wrong with it, as the rest of a sentence about it.
+pub fn check(question: &Cel) -> Result<(), String> {
+    evaluate(question, Vec::new(), COMPILE_LIMIT, &Budget::default()).map(drop).map_err(|(_, why)| why)
+}
+
+/// What an expression says of the objects of its kind that it selects.
+pub async fn answer(question: Cel, listed: Listed<AnyObject>) -> Observation<Answer> {
+    match listed {
+        Observation::NotAsked => Observation::NotAsked,
+        Observation::Absent { at } => Observation::Absent { at },
+        Observation::Failed { kind, detail, at } => Observation::Failed { kind, detail, at },
+        Observation::Known { value, at } => {
+            let judged = tokio::task::spawn_blocking(move || judge(&question, value, EVALUATE_LIMIT)).await;
+            match judged.unwrap_or_else(|ended| Err((FailureKind::Server, ended.to_string()))) {
+                Ok(value) => Observation::Known { value, at },
+                Err((kind, detail)) => Observation::Failed { kind, detail, at },
+            }
+        }
+    }
+}
+
+/// A part of a list proves nothing.
+pub(crate) fn too_many(question: &Cel) -> Failure {
+    (
+        FailureKind::Partial,
+        format!("more than {MAX_ITEMS} {}; narrow them by namespace or labels", question.selection()),
+    )
+}
+
+fn judge(question: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> Result<Answer, Failure> {
+    let (kind, mut objects) = (question.kind.as_str(), Vec::new());
+    for item in items {
+        match item {
+            Item::Good(mut object) if question.selects(&object.metadata) => {
+                // Items of a list have these in some answers and not in others.
+                object.value["apiVersion"] = question.api_version.as_str().into();
+                object.value["kind"] = kind.into();
+                objects.push((object.name(kind), value_of(object.value)));
+            }
+            Item::Good(_) => {}
+            Item::Malformed(bad) => {
+                let evidence =
+                    Evidence::new(bad.object, bad.path, bad.problem.trim_start_matches("is "), "a readable field");
+                return Ok(vec![(Reason::ObservationMalformed, evidence)]);
+            }
+        }
+    }
+    if objects.len() > MAX_ITEMS {
+        return Err(too_many(question));
+    }
+    // Whatever is said of all of nothing is true.
+    if objects.is_empty() && !question.allow_empty {
+        return Ok(vec![(Reason::CustomGateSelectorEmpty, Evidence::new(question.selection(), "count", "0", ">= 1"))]);
+    }
+    if question.over == Over::List {
+        let all: Vec<Value> = objects.into_iter().map(|(_, value)| value).collect();
+        objects = vec![(question.selection(), all.into())];
+    }
+    evaluate(question, objects, limit, &Budget::default())
+        .map_err(|(kind, why)| (kind, format!("the expression {why}")))
+}
+
+/// Compiles, and evaluates for each of the named values.
+fn evaluate(
+    question: &Cel,
+    subjects: Vec<(String, Value)>,
+    limit: Duration,
+    budget: &Budget,
+) -> Result<Answer, Failure> {
+    let variable = match question.over {
+        Over::Each => "object",
+        Over::List => "objects",
+    };
+    let (source, shared) = (question.expression.clone(), budget.clone());
+    let ((tell_compiled, compiled), (tell_answer, answer)) = (mpsc::channel(), mpsc::channel());
+    // Sending fails only where nobody waits any more.
+    let work = move || match Program::compile(&source, variable, &shared) {
+        Err(why) => drop(tell_compiled.send(Err(why))),
+        Ok(mut program) => {
+            let _ = tell_compiled.send(Ok(()));
+            let faults = subjects.into_iter().filter_map(|(name, value)| fault(name, program.run(value)));
+            let _ = tell_answer.send(faults.collect::<Answer>());
+        }
+    };
+    let thread = std::thread::Builder::new().name("cel".to_owned()).stack_size(STACK_BYTES);
+    thread.spawn(work).map_err(|error| (FailureKind::Server, format!("got no thread: {error}")))?;
+    let gave_up = |error, limit: Duration| {
+        budget.end();
+        match error {
+            RecvTimeoutError::Timeout => (FailureKind::Timeout, format!("takes more than {} s", limit.as_secs())),
+            RecvTimeoutError::Disconnected => (FailureKind::Server, "made the interpreter fail".to_owned()),
+        }
+    };
+    let compiled = compiled.recv_timeout(COMPILE_LIMIT).map_err(|error| gave_up(error, COMPILE_LIMIT))?;
+    compiled.map_err(|why| (FailureKind::Server, one_line(&why)))?;
+    let answer = answer.recv_timeout(limit).map_err(|error| gave_up(error, limit))?;
+    if budget.is_spent() {
+        return Err((FailureKind::Partial, format!("handles more than {} MiB of values", Budget::BYTES >> 20)));
+    }
+    Ok(answer)
+}
+
+fn fault(name: String, result: Result<Value, ExecutionError>) -> Option<(Reason, Evidence)> {
+    let of_expression =
+        |reason, value: &str| Some((reason, Evidence::new(&name, "the expression", one_line(value), "true")));
+    let absent = |field: String| {
+        Some((Reason::CustomGateFieldAbsent, Evidence::new(&name, one_line(&field), "absent", "a value")))
+    };
+    match result {
+        Ok(Value::Bool(true)) => None,
+        Ok(Value::Bool(false)) => of_expression(Reason::CustomGateFalse, "false"),
+        Ok(_) => of_expression(Reason::ObservationMalformed, "neither true nor false"),
+        Err(ExecutionError::NoSuchKey(key)) => absent(format!("field {key}")),
+        Err(ExecutionError::IndexOutOfBounds(_)) => absent("an entry of a list".to_owned()),
+        // The interpreter's own words have the operands in them, which may be whole objects.
+        Err(ExecutionError::UnsupportedBinaryOperator(operator, left, right)) => of_expression(
+            Reason::ObservationMalformed,
+            &format!("in error: no `{operator}` of {} and {}", left.type_of(), right.type_of()),
+        ),
+        Err(error) => of_expression(Reason::ObservationMalformed, &format!("in error: {error}")),
+    }
+}
+
+/// As Kubernetes means it: whole numbers are signed, so that `replicas + 1` works, and a field that is null is not set.
+fn value_of(json: serde_json::Value) -> Value {
+    use serde_json::Value as Json;
+    match json {
+        Json::Null => Value::Null,
+        Json::Bool(flag) => Value::Bool(flag),
+        Json::Number(number) => {
+            number.as_i64().map(Value::Int).or(number.as_f64().map(Value::Float)).unwrap_or(Value::Null)
+        }
+        Json::String(text) => text.into(),
+        Json::Array(list) => list.into_iter().map(value_of).collect::<Vec<_>>().into(),
+        Json::Object(map) => {
+            let set = map.into_iter().filter(|(_, value)| !value.is_null());
+            set.map(|(key, value)| (key, value_of(value))).collect::<std::collections::HashMap<_, _>>().into()
+        }
+    }
+}

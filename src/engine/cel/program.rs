@@ -1,0 +1,198 @@
+//! A compiled expression that pays for what it handles.
+//!
+//! The interpreter has no limit of its own. So every variable, field and literal that is read, and all that is put into
+//! a list or a map, is passed through a function that takes its size off a budget. Each loop runs over such values and
+//! each new value is made of them: once the budget is spent, or taken away, the expression soon ends.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use cel::common::ast::{CallExpr, EntryExpr, Expr, operators};
+use cel::common::types::{CelBool, CelBytes, CelList, CelMap, CelOptional, CelString};
+use cel::common::value::{CowVal, Val};
+use cel::{Context, Env, ExecutionError, FunctionContext, IdedExpr, Value};
+
+/// Our own functions; no expression can spell their names.
+const PAY: &str = "@pay";
+const EQUALS: &str = "==";
+/// Names that are no variables: types, and the namespace of `optional.of`.
+const BUILT_IN: &[&str] =
+    &["bool", "bytes", "double", "int", "list", "map", "null_type", "optional", "string", "type", "uint"];
+/// Nesting that the parser allows.
+const MAX_DEPTH: u16 = 32;
+/// What a value costs beside its content, in bytes.
+const VALUE_BYTES: usize = 64;
+
+type Function =
+    Box<dyn for<'c, 'v> Fn(&mut FunctionContext<'c, 'v>) -> Result<CowVal<'c, 'v>, ExecutionError> + Send + Sync>;
+
+/// The bytes that an expression has handled. Clones share them.
+#[derive(Debug, Clone, Default)]
+pub(super) struct Budget(Arc<AtomicUsize>);
+
+impl Budget {
+    /// How many it may.
+    pub(super) const BYTES: usize = 64 * 1024 * 1024;
+
+    /// Takes away what is left.
+    pub(super) fn end(&self) {
+        self.0.store(Self::BYTES, Ordering::Relaxed);
+    }
+
+    /// Whether nothing is left.
+    pub(super) fn is_spent(&self) -> bool {
+        self.0.load(Ordering::Relaxed) >= Self::BYTES
+    }
+
+    fn pay(&self, value: &dyn Val) -> bool {
+        if !self.is_spent() {
+            self.0.fetch_add(size(value), Ordering::Relaxed);
+        }
+        !self.is_spent()
+    }
+}
+
+fn size(value: &dyn Val) -> usize {
+    let content = if let Some(text) = value.downcast_ref::<CelString>() {
+        text.inner().len()
+    } else if let Some(bytes) = value.downcast_ref::<CelBytes>() {
+        bytes.inner().len()
+    } else if let Some(list) = value.downcast_ref::<CelList>() {
+        list.inner().iter().map(|entry| size(entry.as_ref())).sum()
+    } else if let Some(map) = value.downcast_ref::<CelMap>() {
+        map.inner().iter().map(|(key, entry)| size(key.inner()) + size(entry.as_ref())).sum()
+    } else {
+        value.downcast_ref::<CelOptional>().and_then(CelOptional::inner).map_or(0, size)
+    };
+    VALUE_BYTES + content
+}
+
+/// An expression over one variable.
+pub(super) struct Program {
+    tree: IdedExpr,
+    variable: &'static str,
+    context: Context<'static, 'static>,
+}
+
+impl Program {
+    /// The error is the rest of a sentence about the expression.
+    pub(super) fn compile(source: &str, variable: &'static str, budget: &Budget) -> Result<Self, String> {
+        let env = Arc::new(Env::stdlib());
+        let mut tree = env.parser().max_recursion_depth(MAX_DEPTH).parse(source).map_err(|all| {
+            let first = all.errors.first().map(|error| format!(" at {}:{}: {}", error.pos.0, error.pos.1, error.msg));
+            format!("does not compile{}", first.unwrap_or_default())
+        })?;
+        Rewriter { bound: vec![variable.to_owned()], env: &env }.visit(&mut tree)?;
+        let (mut context, budget) = (Context::with_env(env), budget.clone());
+        let pay: Function = Box::new(move |call| {
+            let paid = call.args.pop().filter(|value| budget.pay(value.as_ref()));
+            paid.ok_or_else(|| ExecutionError::function_error(PAY, "the budget is spent"))
+        });
+        for (name, function) in [(PAY, pay), (EQUALS, Box::new(equals))] {
+            context.add_function(name, function).map_err(|error| format!("cannot be limited: {error}"))?;
+        }
+        Ok(Self { tree, variable, context })
+    }
+
+    /// Evaluates it.
+    pub(super) fn run(&mut self, value: Value) -> Result<Value, ExecutionError> {
+        self.context.add_variable_from_value(self.variable, value);
+        self.context.resolve(&self.tree)
+    }
+}
+
+/// Values of different types are an error: else `status != false` would pass for ever where the status is `'False'`.
+fn equals<'c, 'v>(call: &mut FunctionContext<'c, 'v>) -> Result<CowVal<'c, 'v>, ExecutionError> {
+    let [left, right] = call.args.as_slice() else { return Err(ExecutionError::MissingArgumentOrTarget) };
+    let types = [left.get_type().name(), right.get_type().name()];
+    let numbers = types.iter().all(|name| ["int", "uint", "double"].contains(name));
+    if types[0] == types[1] || numbers || types.contains(&"null_type") {
+        return Ok(CowVal::owned(CelBool::from(left == right)));
+    }
+    Err(ExecutionError::no_such_overload(EQUALS, types.map(str::to_owned).into()))
+}
+
+/// Puts our functions into a tree, and finds the names that mean nothing.
+struct Rewriter<'a> {
+    bound: Vec<String>,
+    env: &'a Arc<Env>,
+}
+
+impl Rewriter<'_> {
+    fn visit(&mut self, tree: &mut IdedExpr) -> Result<(), String> {
+        if self.below(tree)? {
+            wrap(tree, PAY);
+        }
+        Ok(())
+    }
+
+    fn paid(&mut self, tree: &mut IdedExpr) -> Result<(), String> {
+        self.below(tree)?;
+        wrap(tree, PAY);
+        Ok(())
+    }
+
+    /// Rewrites what is below a node, and says whether its own value is to be paid for.
+    fn below(&mut self, tree: &mut IdedExpr) -> Result<bool, String> {
+        match &mut tree.expr {
+            Expr::Literal(_) => return Ok(true),
+            Expr::Ident(name) if self.bound.contains(name) => return Ok(true),
+            // The interpreter knows a macro by where its accumulator stands; what is in that was paid for.
+            Expr::Ident(name) if name.starts_with('@') || BUILT_IN.contains(&name.as_str()) => {}
+            Expr::Ident(name) => return Err(format!("has the unknown variable `{name}`")),
+            // A field costs its own size, not that of its object.
+            Expr::Select(select) => return self.below(&mut select.operand),
+            Expr::List(list) => list.elements.iter_mut().try_for_each(|element| self.paid(element))?,
+            Expr::Map(map) => {
+                for entry in &mut map.entries {
+                    if let EntryExpr::MapEntry(entry) = &mut entry.expr {
+                        self.paid(&mut entry.key)?;
+                        self.paid(&mut entry.value)?;
+                    }
+                }
+            }
+            Expr::Comprehension(each) => {
+                self.visit(&mut each.iter_range)?;
+                self.visit(&mut each.accu_init)?;
+                let outer = self.bound.len();
+                self.bound.extend(
+                    [&each.iter_var, &each.accu_var].into_iter().filter(|name| !name.starts_with('@')).cloned(),
+                );
+                self.visit(&mut each.loop_step)?;
+                self.visit(&mut each.result)?;
+                self.bound.truncate(outer);
+            }
+            Expr::Call(call) => {
+                self.known(call)?;
+                call.target.as_deref_mut().into_iter().chain(&mut call.args).try_for_each(|part| self.visit(part))?;
+                let negated = call.func_name == operators::NOT_EQUALS;
+                if negated || call.func_name == operators::EQUALS {
+                    call.func_name = EQUALS.to_owned();
+                }
+                if negated {
+                    wrap(tree, operators::LOGICAL_NOT);
+                }
+            }
+            Expr::Struct(_) | Expr::Unspecified => return Err("builds a message, of which there are none".to_owned()),
+        }
+        Ok(false)
+    }
+
+    fn known(&self, call: &CallExpr) -> Result<(), String> {
+        let name = match call.target.as_ref().map(|target| &target.expr) {
+            Some(Expr::Ident(space)) if space == "optional" => format!("optional.{}", call.func_name),
+            _ => call.func_name.clone(),
+        };
+        // The library tells which functions it has only by refusing a second one of that name.
+        let is_free = || Context::with_env(Arc::clone(self.env)).add_function(&name, || true).is_ok();
+        if name.starts_with(char::is_alphabetic) && is_free() {
+            return Err(format!("has the unknown function `{name}`"));
+        }
+        Ok(())
+    }
+}
+
+fn wrap(tree: &mut IdedExpr, function: &str) {
+    let args = vec![std::mem::take(tree)];
+    tree.expr = Expr::Call(CallExpr { func_name: function.to_owned(), target: None, args });
+}
