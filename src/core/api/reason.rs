@@ -212,6 +212,14 @@ names! {
         PodPinnedToNode = "PodPinnedToNode",
         /// A pod that may take longer to end than the drain may take.
         GraceTooLong = "GraceTooLong",
+        /// A pod of the node fits on no other one.
+        NoRoomElsewhere = "NoRoomElsewhere",
+        /// A Job that should not be cut short runs on the node.
+        JobRunningOnTarget = "JobRunningOnTarget",
+        /// All backends of a webhook that fails closed are on the node.
+        WebhookOnlyOnTarget = "WebhookOnlyOnTarget",
+        /// All Ready pods of an identity provider are on the node.
+        IdentityProviderOnlyOnTarget = "IdentityProviderOnlyOnTarget",
         /// A pod is still on the drained node.
         PodsRemaining = "PodsRemaining",
         /// A DaemonSet that had a Ready pod here at the start has none.
@@ -262,6 +270,14 @@ names! {
         // alerts
         /// An alert fires.
         AlertFiring = "AlertFiring",
+
+        // Custom gates
+        /// What a custom gate asks is not so.
+        CustomGateFalse = "CustomGateFalse",
+        /// The expression of a custom gate reads a field that is not there.
+        CustomGateFieldAbsent = "CustomGateFieldAbsent",
+        /// A custom gate found nothing to judge.
+        CustomGateSelectorEmpty = "CustomGateSelectorEmpty",
 
         // backups
         /// A restore is at work on what the target holds.

@@ -1,5 +1,6 @@
 //! The ids of what maint reads.
 
+use super::Moment;
 use super::gate::names;
 
 names! {
@@ -55,6 +56,18 @@ names! {
         CnpgClusters = "cnpg-clusters",
         /// The pods of CloudNativePG, on all nodes. Read only where there is a cluster.
         CnpgPods = "cnpg-pods",
+        /// PersistentVolumes. Read only where a pod of the target has a claim.
+        PersistentVolumes = "persistent-volumes",
+        /// ValidatingWebhookConfigurations.
+        ValidatingWebhooks = "validating-webhooks",
+        /// MutatingWebhookConfigurations.
+        MutatingWebhooks = "mutating-webhooks",
+        /// EndpointSlices of webhooks that fail closed and may run on the target.
+        WebhookEndpoints = "webhook-endpoints",
+        /// Pods of all nodes, as far as room or an identity provider is in question.
+        OtherPods = "other-pods",
+        /// The pods of the databases that the settings name by label.
+        DatabasePods = "database-pods",
         /// The pods that network agents (Cilium, Calico, flannel ...) run in, on all nodes.
         NetworkAgentPods = "network-agent-pods",
         /// `ciliumnodes.cilium.io`: pod CIDRs of Cilium's agents.
@@ -99,5 +112,27 @@ names! {
         Matrix = "matrix",
         /// The alerts that fire, by the word of an Alertmanager or a Prometheus. Live only.
         Alerts = "alerts",
+        /// The answers of the custom gates of moment `start`.
+        CustomAtStart = "custom-at-start",
+        /// The answers of the custom gates of moment `handover`.
+        CustomAtHandover = "custom-at-handover",
+        /// The answers of the custom gates of moment `verify`.
+        CustomAtVerify = "custom-at-verify",
+        /// The answers of the custom gates of moment `settle`.
+        CustomAtSettle = "custom-at-settle",
+    }
+}
+
+impl SourceId {
+    /// The answers of the custom gates of a moment; none where those are never asked.
+    #[must_use]
+    pub const fn custom_at(moment: Moment) -> Option<Self> {
+        match moment {
+            Moment::Start => Some(Self::CustomAtStart),
+            Moment::Handover => Some(Self::CustomAtHandover),
+            Moment::Verify => Some(Self::CustomAtVerify),
+            Moment::Settle => Some(Self::CustomAtSettle),
+            Moment::Cordoned => None,
+        }
     }
 }

@@ -13,6 +13,7 @@ mod control_plane;
 mod coredns_hpa;
 mod coredns_replicas;
 mod coredns_spread;
+pub mod custom;
 mod databases;
 mod disruption_budgets;
 mod dns;
@@ -21,6 +22,7 @@ mod drain;
 mod etcd;
 mod exclusive;
 mod flight;
+pub mod follow_up;
 mod gitops;
 mod kubelet_reachability;
 mod kured;
@@ -196,6 +198,12 @@ impl GateSpec {
         configured && self.moments.contains(&moment)
     }
 
+    /// What it reads at a moment: what only serves a warning before the run is not read again later.
+    pub fn reads_at(&self, moment: Moment) -> impl Iterator<Item = SourceId> {
+        let wanted = move |source: &SourceId| moment == Moment::Start || !workloads::AT_START_ONLY.contains(source);
+        self.reads.iter().copied().filter(wanted)
+    }
+
     /// Asks it, for what its policy makes of the answer: none with policy `off`; with policy `warn` a block or unknown
     /// becomes a warning that says so.
     #[must_use]
@@ -220,10 +228,16 @@ pub fn spec_of(id: GateId) -> Option<&'static GateSpec> {
     GATES.iter().find(|gate| gate.id == id)
 }
 
-/// Asks every gate of the moment, in table order (see [`GateSpec::ask`]).
+/// Asks every gate of the moment, in table order (see [`GateSpec::ask`]), then the custom ones.
 #[must_use]
 pub fn evaluate(input: &GateInput<'_>) -> Vec<Finding> {
-    GATES.iter().filter(|gate| gate.asks_at(input.moment, input.settings)).filter_map(|gate| gate.ask(input)).collect()
+    let custom = input.settings.custom_at(input.moment).map(|gate| custom::ask(gate, input));
+    GATES
+        .iter()
+        .filter(|gate| gate.asks_at(input.moment, input.settings))
+        .filter_map(|gate| gate.ask(input))
+        .chain(custom)
+        .collect()
 }
 
 /// What must be read to ask every gate of a moment that is not switched off.
@@ -232,7 +246,8 @@ pub fn sources_of(moment: Moment, settings: &Settings) -> BTreeSet<SourceId> {
     GATES
         .iter()
         .filter(|gate| gate.asks_at(moment, settings) && gate.policy(settings) != Policy::Off)
-        .flat_map(|gate| gate.reads.iter().copied())
+        .flat_map(|gate| gate.reads_at(moment))
+        .chain(settings.custom_at(moment).filter_map(|_| SourceId::custom_at(moment)))
         .collect()
 }
 
@@ -245,7 +260,7 @@ mod tests {
         assert_eq!(GATES.iter().map(|gate| gate.id).collect::<Vec<_>>(), GateId::ALL.to_vec());
         for reason in Reason::ALL {
             let owners = GATES.iter().filter(|gate| gate.reasons.contains(reason)).count();
-            let common = usize::from(COMMON_REASONS.contains(reason));
+            let common = usize::from(COMMON_REASONS.contains(reason) || custom::REASONS.contains(reason));
             assert!(owners + common >= 1, "{reason} belongs to no gate");
         }
     }

@@ -6,6 +6,7 @@
 mod agents;
 mod alerts;
 mod api_servers;
+pub mod custom;
 mod expected;
 mod list;
 mod reader;
@@ -16,7 +17,10 @@ use std::time::Duration;
 
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
-use maint_core::facts::{Facts, KuredPod, Listed, Observation, Pod, Source, SourceSpec};
+use maint_core::facts::{
+    EndpointSlice, Facts, KuredPod, Listed, Observation, PersistentVolume, Pod, Source, SourceSpec, Webhooks,
+};
+use maint_core::gates::follow_up;
 use maint_core::{kured, network};
 use tokio::sync::Semaphore;
 
@@ -76,6 +80,25 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         Box::pin(lists.fill(facts)).await;
     }
 
+    /// Reads the lists of which other facts tell how much is needed.
+    async fn follow_up(&self, sources: &BTreeSet<SourceId>, facts: &mut Facts) {
+        (facts.persistent_volumes, facts.webhook_endpoints, facts.other_pods, facts.database_pods) = tokio::join!(
+            biased;
+            self.as_needed(&PersistentVolume::SPEC, sources, facts),
+            self.as_needed(&EndpointSlice::OF_WEBHOOKS, sources, facts),
+            self.as_needed(&Pod::OTHERS, sources, facts),
+            self.as_needed(&Pod::DATABASES, sources, facts),
+        );
+    }
+
+    async fn as_needed<T: Source>(&self, spec: &SourceSpec, sources: &BTreeSet<SourceId>, facts: &Facts) -> Listed<T> {
+        let selected = sources.contains(&spec.id).then(|| follow_up::selections(spec.id, facts, &self.settings));
+        match selected.filter(|selected| !selected.is_empty()) {
+            Some(selected) => list::read_selected(&self.reader, &self.clock, spec, &selected).await,
+            None => Observation::NotAsked,
+        }
+    }
+
     /// Asks the expected API servers, and sweeps the matrix if it is wanted.
     async fn probe(&self, wanted: &Wanted, facts: &mut Facts) {
         let at = self.clock.now();
@@ -102,7 +125,8 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
 
 impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
     async fn observe(&self, wanted: &Wanted) -> Facts {
-        let mut facts = Facts::default();
+        // First, so that waiting for somebody else's server makes no fact of the cluster older.
+        let mut facts = Facts { custom: Box::pin(self.custom(wanted)).await, ..Facts::default() };
         let mut sources = wanted.with_dependencies();
         if wanted.probes() {
             let begun = self.clock.instant();
@@ -138,6 +162,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
             let row = list::Row { spec: &Pod::CNPG, about };
             facts.cnpg_pods = list::read(&self.reader, &self.clock, &self.settings, row).await;
         }
+        Box::pin(self.follow_up(&sources, &mut facts)).await;
         facts
     }
 
@@ -235,6 +260,8 @@ impl<R: Reader, S: Servers, F: Fetch> Lists<'_, R, S, F> {
             self.list(&mut facts.longhorn_instance_managers),
             self.list(&mut facts.longhorn_attachments),
             self.list(&mut facts.cnpg_clusters),
+            self.list(&mut facts.validating_webhooks),
+            self.list_row(&mut facts.mutating_webhooks, &Webhooks::MUTATING),
             self.list(&mut facts.cilium_nodes),
             self.list(&mut facts.upgrade_plans),
             self.list(&mut facts.jobs),

@@ -203,7 +203,10 @@ async fn one_failing_source_stops_no_other_and_what_is_not_wanted_is_not_asked()
 #[tokio::test(start_paused = true)]
 async fn every_source_of_the_table_is_read() {
     let (env, _owner) = env();
-    let observer = observer(Script::default(), FakeServers::default(), env.clock.clone());
+    // Volumes are read only for a pod that has one.
+    let pod = json!({"metadata": {"name": "a"}, "spec": {"volumes": [{"persistentVolumeClaim": {}}]}, "status": {}});
+    let script = Script::default().with("pods -", [page(&[pod], None)]);
+    let observer = observer(script, FakeServers::default(), env.clock.clone());
     let sources: Vec<SourceId> = maint_core::facts::SOURCES.iter().map(|spec| spec.id).collect();
     let _ = observer.observe(&wanted(&sources)).await;
     for spec in maint_core::facts::SOURCES {
@@ -371,5 +374,29 @@ async fn the_pods_of_databases_are_listed_only_where_there_is_one() {
             observer(Script::default().with("clusters -", [answer]), FakeServers::default(), env.clock.clone());
         let _ = observer.observe(&wanted(&[SourceId::CnpgPods])).await;
         assert_eq!(observer.reader.asked("pods "), lists, "{row}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_custom_gate_is_one_request_at_its_own_moments() {
+    let text = "[[custom]]\nid = 'custom-a'\n[custom.cel]\napi_version = 'a.example/v1'\nkind = 'Thing'\n\
+                resource = 'things'\nexpression = 'object.value == \"x\"'";
+    let settings = Arc::new(Settings::parse(text, "f").expect("settings"));
+    let rows = [
+        (page(&[setting("a")], None), "Known { value: [],"),
+        (page(&[setting("a"), json!(7)], None), "ObservationMalformed"),
+        (page(&[setting("a")], Some("more")), "kind: Partial"),
+        (fail(ReadError::Absent), "Absent {"),
+        (fail(ReadError::Forbidden("HTTP 403".to_owned())), "kind: Forbidden"),
+        (None, "kind: Timeout"),
+    ];
+    for (answer, told) in rows {
+        let (env, _owner) = env();
+        let script = Script::default().with("things -", [answer]);
+        let observer = Observer::new(script, FakeServers::default(), Arc::clone(&settings), env.clock.clone());
+        assert!(observer.observe(&wanted(&[SourceId::CustomAtSettle])).await.custom.is_empty());
+        let answers = format!("{:?}", observer.observe(&wanted(&[SourceId::CustomAtStart])).await.custom);
+        assert!(answers.contains(told), "{told}: {answers}");
+        assert_eq!(observer.reader.asked(""), 1, "{told}");
     }
 }
