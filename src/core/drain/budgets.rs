@@ -229,7 +229,7 @@ fn look(budget: &PodDisruptionBudget, entries: &[&Entry<'_>]) -> BudgetLook {
         judge(budget, entries, operator)
     };
     let rounds = match verdict {
-        Verdict::Waves => i64::try_from(pods).ok().map(|pods| (pods + allowed - 1) / allowed.max(1)),
+        Verdict::Waves => i64::try_from(pods).ok().map(|pods| (pods - 1) / allowed.max(1) + 1),
         Verdict::Free => Some(0),
         Verdict::Permanent | Verdict::Now => None,
     };
@@ -286,7 +286,7 @@ fn judge(
                 .map(|entry| entry.pod.metadata.full_name())
                 .collect();
             let here = if sick.is_empty() { String::new() } else { format!("; not Ready here: {}", sick.join(", ")) };
-            let away = (expected - healthy).max(0);
+            let away = expected.saturating_sub(healthy).max(0);
             let why = format!("{away} of its {expected} pods are not healthy, and it needs {desired}{here}");
             (Verdict::Now, why, "it lets go again once they are".to_owned())
         }

@@ -23,10 +23,17 @@ impl Alert {
         self.labels.get("alertname").map_or("", String::as_str)
     }
 
-    /// One of maint itself: its name begins with `maint`, or label `app` is `maint`.
+    /// One of maint itself: its name begins with the word `maint`, or label `app` is `maint`.
     #[must_use]
     pub fn is_own(&self) -> bool {
-        self.name().starts_with("maint") || self.labels.get("app").is_some_and(|app| app == "maint")
+        Self::is_own_name(self.name()) || self.labels.get("app").is_some_and(|app| app == "maint")
+    }
+
+    /// Whether a name begins with the word `maint`, as `maintHeld` and `MaintHeld` do and `maintenance_failed` does not.
+    #[must_use]
+    pub fn is_own_name(name: &str) -> bool {
+        let rest = name.strip_prefix("maint").or_else(|| name.strip_prefix("Maint"));
+        rest.is_some_and(|rest| !rest.starts_with(char::is_lowercase))
     }
 
     fn of_labels(labels: BTreeMap<String, String>, fields: &Fields<'_>) -> Result<BTreeMap<String, String>, Malformed> {

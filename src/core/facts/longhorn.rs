@@ -31,6 +31,7 @@ const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> Sourc
 
 /// A volume.
 #[derive(Debug, Clone, PartialEq, Eq)]
+#[expect(clippy::struct_excessive_bools, reason = "each is a field of its own in the API")]
 pub struct Volume {
     /// Name, deletion.
     pub metadata: Metadata,
@@ -40,7 +41,9 @@ pub struct Volume {
     pub size: i64,
     /// `spec.accessMode`: rwo, rwx or rwop; empty if not set.
     pub access_mode: String,
-    /// `spec.dataEngine`: v1 or v2; empty before 1.5.
+    /// `spec.migratable`: rwx only so that a virtual machine can move, with no share manager; absent means false.
+    pub migratable: bool,
+    /// `spec.dataEngine`, in 1.5 `spec.backendStoreDriver`: v1 or v2; empty before.
     pub data_engine: String,
     /// `spec.dataLayout.type` (1.13): replicated or sharded; empty means replicated.
     pub data_layout: String,
@@ -91,7 +94,11 @@ impl Source for Volume {
             number_of_replicas: number_of_replicas(&spec, &data_layout)?,
             size: bytes(&spec, "size")?.ok_or_else(|| spec.malformed("size", "is missing"))?,
             access_mode: text(&spec, "accessMode")?,
-            data_engine: text(&spec, "dataEngine")?,
+            migratable: spec.optional_bool("migratable")?.unwrap_or(false),
+            data_engine: match text(&spec, "dataEngine")? {
+                engine if engine.is_empty() => text(&spec, "backendStoreDriver")?,
+                engine => engine,
+            },
             data_layout,
             standby: spec.optional_bool("Standby")?.unwrap_or(false),
             soft_anti_affinity: text(&spec, "replicaSoftAntiAffinity")?,

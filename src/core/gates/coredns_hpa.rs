@@ -10,13 +10,14 @@ use super::dns;
 use super::listing::{Listing, built_in};
 use super::{Draft, GateInput, GateSpec};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
-use crate::facts::{Deployment, HorizontalPodAutoscaler, Lease, TriState};
+use crate::facts::{Deployment, HorizontalPodAutoscaler, Lease, Node, TriState};
 
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::CorednsHpa,
     moments: &[Moment::Start, Moment::Settle],
     reads: &[
+        SourceId::Nodes,
         SourceId::Services,
         SourceId::Deployments,
         SourceId::HorizontalPodAutoscalers,
@@ -190,13 +191,27 @@ fn fresh(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
     }
 }
 
-/// A cluster that shows no such Lease (one server without leader election, some managed control planes) cannot prove
-/// that its autoscalers are alive: unknown, and the policy of this gate is the way out.
-fn controller_manager(draft: &mut Draft<'_>, input: &GateInput<'_>, leases: &Listing<'_, Lease>) {
+/// One k3s server without etcd elects no leader. Its controller manager is in the process of the API server, which has
+/// just answered.
+fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
+    let Some(nodes) = built_in(draft, SourceId::Nodes, &input.facts.nodes) else { return false };
+    let servers: Vec<&Node> =
+        nodes.items.into_iter().filter(|node| node.is_control_plane() || node.is_etcd()).collect();
+    let [server] = servers.as_slice() else { return false };
+    !server.is_etcd()
+        && server.metadata.labels.get("node.kubernetes.io/instance-type").is_some_and(|kind| kind == "k3s")
+}
+
+/// Any other cluster that shows no such Lease (some managed control planes) cannot prove that its autoscalers are
+/// alive: unknown, and the policy of this gate is the way out.
+fn controller_manager<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, leases: &Listing<'_, Lease>) {
     let (namespace, name) = CONTROLLER_MANAGER;
     let object = format!("Lease {namespace}/{name}");
     let is_it = |lease: &&&Lease| lease.metadata.namespace == namespace && lease.metadata.name == name;
     let Some(lease) = leases.items.iter().find(is_it) else {
+        if is_lone_k3s_server(draft, input) {
+            return;
+        }
         draft.unknown(
             Reason::HPAStale,
             format!("{object} is absent: nothing proves that autoscalers are kept up to date"),

@@ -3,7 +3,8 @@
 //! # Checks
 //! With strategy drain, the budgets that cover the target's pods: two on one pod, or one that allows no eviction until
 //! somebody changes something, block. One that allows none just now warns, since the drain waits for it until its
-//! deadline; so does one that its operator lifts by itself (CloudNativePG, Longhorn, KubeVirt, Rook, Strimzi).
+//! deadline; so does one that Rook or Strimzi lifts by itself. Those that Longhorn, CloudNativePG and KubeVirt keep at zero
+//! every night are left to the gates that foretell whether they will be lifted.
 //!
 //! # Why
 //! A node that can never be drained is cordoned, half emptied and put back every night: kubernetes#66811, #93476,
@@ -25,8 +26,8 @@
 mod tests;
 
 use super::drain;
-use super::listing::built_in;
-use super::{Draft, GateInput, GateSpec};
+use super::listing::{built_in, lacks};
+use super::{Draft, GateInput, GateSpec, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::{BudgetLook, DrainPlan, Verdict};
 
@@ -46,7 +47,10 @@ fn check(input: &GateInput<'_>) -> Finding {
     if input.strategy == Strategy::CordonOnly {
         return draft.not_applicable(Reason::Passed, "cordon-only evicts no pod, so no budget is asked");
     }
-    built_in(&mut draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
+    let budgets = built_in(&mut draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
+    for budget in budgets.iter().flat_map(|all| &all.items).filter(|one| one.metadata.namespace.is_empty()) {
+        lacks(&mut draft, "PodDisruptionBudget", &budget.metadata, "metadata.namespace", "a namespace");
+    }
     let Some(view) = drain::view(&mut draft, input) else { return draft.finish("") };
     let plan = DrainPlan::of(&view, input.settings.run.drain_timeout_seconds);
     for pod in plan.never.iter().filter(|pod| pod.reason == Reason::DisruptionBudgetsOverlap) {
@@ -57,10 +61,30 @@ fn check(input: &GateInput<'_>) -> Finding {
     for budget in plan.budgets_that_are(Verdict::Permanent) {
         draft.block(Reason::DisruptionBudgetPermanent, told(budget), evidence(budget));
     }
-    for budget in plan.budgets_that_are(Verdict::Now) {
+    for budget in plan.budgets_that_are(Verdict::Now).filter(|budget| !is_judged_elsewhere(input, budget)) {
         draft.warn(Reason::DisruptionBudgetExhausted, told(budget), evidence(budget));
     }
     draft.finish(plan.verdict_line())
+}
+
+/// Budgets that stand at zero when all is well: a label that they select by, its value (none: any), and whose matter
+/// they are.
+const AT_ZERO_BY_DESIGN: &[(&str, Option<&str>, GateId)] = &[
+    ("longhorn.io/component", Some("instance-manager"), GateId::LonghornSystem),
+    ("cnpg.io/instanceRole", Some("primary"), GateId::Databases),
+    ("kubevirt.io/created-by", None, GateId::VirtualMachines),
+];
+
+/// Whether it is one of those, has the healthy pods that it wants, and its gate is asked.
+fn is_judged_elsewhere(input: &GateInput<'_>, look: &BudgetLook) -> bool {
+    let mut all = input.facts.pod_disruption_budgets.good();
+    let budget = all.find(|one| one.metadata.namespace == look.namespace && one.metadata.name == look.name);
+    let whole = budget.filter(|one| one.is_observed() && one.current_healthy >= one.desired_healthy);
+    let Some(selector) = whole.and_then(|one| one.selector.as_ref()) else { return false };
+    AT_ZERO_BY_DESIGN.iter().any(|(key, value, gate)| {
+        selector.match_labels.get(*key).is_some_and(|found| value.is_none_or(|value| found == value))
+            && spec_of(*gate).is_some_and(|gate| gate.policy(input.settings) != Policy::Off)
+    })
 }
 
 fn told(budget: &BudgetLook) -> String {

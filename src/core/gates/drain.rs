@@ -1,6 +1,6 @@
 //! The target's pods as its drain sees them. Shared by the gates about them.
 
-use super::listing::built_in;
+use super::listing::{built_in, lacks};
 use super::{Draft, GateInput};
 use crate::api::{Evidence, Reason, SourceId};
 use crate::config::Settings;
@@ -15,7 +15,13 @@ pub(super) const READS: &[SourceId] =
 /// Looks at the target's pods. None, with the unknown in the draft, where they could not be read. maint's own pods
 /// that act on nodes are none of the drain's business.
 pub(super) fn view<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<View<'a>> {
-    built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?;
+    for pod in built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?.items {
+        if pod.metadata.namespace.is_empty() {
+            lacks(draft, "Pod", &pod.metadata, "metadata.namespace", "a namespace");
+        } else if pod.node_name.is_none() && pod.phase == "Running" {
+            lacks(draft, "Pod", &pod.metadata, "spec.nodeName", "the node that it runs on");
+        }
+    }
     let question = Question {
         node: input.target,
         settings: input.settings,

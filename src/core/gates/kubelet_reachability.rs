@@ -151,7 +151,7 @@ fn expected<'a>(
 fn excuse(input: &GateInput<'_>, pairs: &mut [Pair<'_>]) {
     let away: BTreeSet<&str> = pairs
         .iter()
-        .filter(|pair| nodes::not_ready(pair.node).is_some())
+        .filter(|pair| nodes::is_away(pair.node))
         .map(|pair| pair.node.metadata.name.as_str())
         .filter(|name| *name != input.target)
         .collect();

@@ -45,6 +45,13 @@ pub(super) fn not_asked<T>(draft: &mut Draft<'_>, source: SourceId) -> Option<T>
     None
 }
 
+/// The unknown of an object without a field by which it is matched with others: it would match none, and look harmless.
+pub(super) fn lacks(draft: &mut Draft<'_>, kind: &str, of: &Metadata, field: &str, wanted: &str) {
+    let object = format!("{kind} {}", of.full_name());
+    let message = format!("{object}: {field} is missing");
+    draft.unknown(Reason::ObservationMalformed, message, Evidence::new(object, field, "missing", wanted));
+}
+
 impl<T> Listing<'_, T> {
     /// Keeps the objects of one namespace. One that does not tell its namespace may belong to it: it is dropped, and
     /// becomes an unknown.
@@ -59,11 +66,7 @@ impl<T> Listing<'_, T> {
             let of = metadata(item);
             if of.namespace.is_empty() {
                 self.complete = false;
-                draft.unknown(
-                    Reason::ObservationMalformed,
-                    format!("{kind} {}: metadata.namespace is missing", of.name),
-                    Evidence::new(format!("{kind} {}", of.name), "metadata.namespace", "missing", "a namespace"),
-                );
+                lacks(draft, kind, of, "metadata.namespace", "a namespace");
             }
         }
         self.items.retain(|item| metadata(item).namespace == namespace);

@@ -198,10 +198,14 @@ impl GateSpec {
         configured && self.moments.contains(&moment)
     }
 
-    /// What it reads at a moment: what only serves a warning before the run is not read again later.
+    /// What it reads at a moment: what serves one moment only is not read at the others.
     pub fn reads_at(&self, moment: Moment) -> impl Iterator<Item = SourceId> {
-        let wanted = move |source: &SourceId| moment == Moment::Start || !workloads::AT_START_ONLY.contains(source);
-        self.reads.iter().copied().filter(wanted)
+        let needless = match self.id {
+            GateId::Workloads if moment != Moment::Start => workloads::AT_START_ONLY,
+            GateId::Attachments if moment != Moment::Handover => attachments::AT_HANDOVER_ONLY,
+            _ => &[],
+        };
+        self.reads.iter().copied().filter(move |source| !needless.contains(source))
     }
 
     /// Asks it, for what its policy makes of the answer: none with policy `off`; with policy `warn` a block or unknown

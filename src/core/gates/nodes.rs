@@ -19,6 +19,11 @@ pub(crate) fn not_ready(node: &Node) -> Option<(String, Option<Timestamp>, Evide
     Some((format!("node {name} is not Ready: {value}"), since, evidence))
 }
 
+/// Whether a node is known not to be Ready. Only that excuses what fails on it: a missing condition excuses nothing.
+pub(super) fn is_away(node: &Node) -> bool {
+    node.condition("Ready").is_some_and(|ready| ready.status != TriState::True)
+}
+
 /// Whether the kubelet's Lease was renewed within the limit; a node without one counts as not renewed.
 pub(super) fn lease_is_fresh(input: &GateInput<'_>, leases: &[&Lease], node: &str) -> bool {
     lease_age_seconds(input, leases, node).is_some_and(|age| age <= input.settings.limits.node_lease_max_age_seconds)

@@ -160,7 +160,11 @@ fn returned<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
     let wanted = input.run.map(|run| run.daemon_sets.as_slice()).unwrap_or_default();
     let ready = ready_daemon_sets(pods.items.iter().copied(), input.target);
     for name in wanted {
-        let deleted = daemon_sets.complete && !daemon_sets.items.iter().any(|one| one.metadata.full_name() == *name);
+        let deleted = daemon_sets.complete
+            && !daemon_sets
+                .items
+                .iter()
+                .any(|one| one.metadata.namespace.is_empty() || one.metadata.full_name() == *name);
         // Who deleted it since wants no pod of it; a malformed pod may be the one, and is an unknown already.
         if deleted || ready.contains(name) || !pods.complete {
             continue;

@@ -3,6 +3,7 @@
 use serde_json::Value;
 
 use crate::config::KuredSettings;
+use crate::facts::Alert;
 
 /// Names shown.
 const SHOWN: usize = 5;
@@ -40,7 +41,7 @@ impl Alerts {
             let label = |name: &str| sample.get("metric").and_then(|metric| metric.get(name)).and_then(Value::as_str);
             // An alert whose name cannot be read is nobody's to pass over.
             let name = label("alertname").filter(|name| !name.is_empty()).unwrap_or("an alert without a name");
-            let ours = name.starts_with("maint") || label("app") == Some("maint");
+            let ours = Alert::is_own_name(name) || label("app") == Some("maint");
             if !ours && !settings.ignore_alerts.iter().any(|ignored| ignored == name) {
                 names.push(name.to_owned());
             }

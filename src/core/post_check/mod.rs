@@ -151,7 +151,7 @@ pub fn ids() -> Vec<&'static str> {
 pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
     let asked = gates().filter(|gate| gate.policy(settings) != crate::api::Policy::Off);
     // Which API servers there should be is read from the ConfigMaps too.
-    let of_gates = asked.flat_map(|gate| gate.reads.iter().copied()).chain([SourceId::ConfigMaps]);
+    let of_gates = asked.flat_map(|gate| gate.reads_at(Moment::Settle)).chain([SourceId::ConfigMaps]);
     let of_gates = of_gates.chain(custom_gates(settings).map(|_| SourceId::CustomAtSettle));
     of_gates.chain(PARTS.iter().flat_map(|part| part.reads.iter().copied())).collect()
 }

@@ -3,7 +3,8 @@
 //! # Checks
 //! A VolumeAttachment is stale when its node does not exist, when it has been in deletion for longer than
 //! `[attachments] stuck_seconds`, or when it is one of two for a PersistentVolume that only one node may have. At
-//! handover after a drain none may be left on the target at all; with strategy cordon-only, handover asks as the
+//! handover after a drain none may be left on the target but those of pods that stay there (DaemonSets, skipped
+//! ones); with strategy cordon-only, handover asks as the
 //! start does. What was already stale at the start only warns at settle.
 //!
 //! Two attachments of one volume are right for a shared one: a Longhorn volume says so itself (`accessMode: rwx`);
@@ -30,25 +31,35 @@
 #[cfg(test)]
 mod tests;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
 use super::storage::{NodeIndex, known_at_start};
-use super::{Draft, GateInput, GateSpec, Read};
+use super::{Draft, GateInput, GateSpec, Read, drain};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
+use crate::drain::Class;
 use crate::facts::{VolumeAttachment, longhorn};
 
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Attachments,
     moments: &[Moment::Start, Moment::Handover, Moment::Settle],
-    reads: &[SourceId::Nodes, SourceId::VolumeAttachments, SourceId::LonghornVolumes],
+    reads: &[
+        SourceId::Nodes,
+        SourceId::VolumeAttachments,
+        SourceId::LonghornVolumes,
+        SourceId::TargetPods,
+        SourceId::PersistentVolumes,
+    ],
     reasons: &[Reason::VolumeAttachmentStale, Reason::VolumeAttachmentRemaining],
     default_policy: Policy::Require,
     doc: "no stale VolumeAttachment",
     check,
 };
+
+/// What only tells which attachments may outlast a drain.
+pub(super) const AT_HANDOVER_ONLY: &[SourceId] = &[SourceId::TargetPods, SourceId::PersistentVolumes];
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Attachments, input);
@@ -65,9 +76,10 @@ fn check(input: &GateInput<'_>) -> Finding {
     };
     let nodes = NodeIndex::read(&mut draft, input);
     let volumes = Volumes::new(input);
+    let kept = if nothing_left_on_target(input) { kept_by_pods(input).unwrap_or_default() } else { BTreeSet::new() };
     // Each is told once, by the first that holds: where it remains, that it is stale too adds nothing.
     for attachment in &attachments {
-        if let Some(problem) = one(input, nodes.as_ref(), &volumes, attachment) {
+        if let Some(problem) = one(input, nodes.as_ref(), &volumes, &kept, attachment) {
             add(&mut draft, input, problem);
         }
     }
@@ -102,11 +114,31 @@ fn nothing_left_on_target(input: &GateInput<'_>) -> bool {
     input.moment == Moment::Handover && input.strategy == Strategy::Drain
 }
 
+/// The PersistentVolumes of pods that run on through a drain. What cannot be read excuses no attachment, and so need not
+/// be told as an unknown.
+fn kept_by_pods<'a>(input: &'a GateInput<'a>) -> Option<BTreeSet<&'a str>> {
+    let mut unheard = Draft::new(GateId::Attachments, input);
+    let Read::Known(volumes) = unheard.read(SourceId::PersistentVolumes, &input.facts.persistent_volumes) else {
+        return None;
+    };
+    let view = drain::view(&mut unheard, input)?;
+    let staying =
+        view.entries.iter().filter(|entry| matches!(entry.class, Class::Stays(_)) && !entry.pod.is_finished());
+    let claims: BTreeSet<(&String, &String)> = staying
+        .flat_map(|entry| entry.pod.place.claims.iter().map(|claim| (&entry.pod.metadata.namespace, claim)))
+        .collect();
+    let kept = volumes
+        .into_iter()
+        .filter(|volume| volume.claim.as_ref().is_some_and(|(namespace, name)| claims.contains(&(namespace, name))));
+    Some(kept.map(|volume| volume.name.as_str()).collect())
+}
+
 /// What is wrong with one attachment by itself.
 fn one(
     input: &GateInput<'_>,
     nodes: Option<&NodeIndex<'_>>,
     volumes: &Volumes<'_>,
+    kept: &BTreeSet<&str>,
     attachment: &VolumeAttachment,
 ) -> Option<Problem> {
     let (name, node) = (&attachment.metadata.name, &attachment.node_name);
@@ -130,7 +162,9 @@ fn one(
         let evidence = Evidence::new(object, "metadata.deletionTimestamp", value, format!("<= {limit} s ago"));
         return block(Reason::VolumeAttachmentStale, message, deleted, evidence);
     }
-    if nothing_left_on_target(input) && node == input.target {
+    let stays =
+        deleted.is_none() && attachment.persistent_volume.as_deref().is_some_and(|volume| kept.contains(volume));
+    if nothing_left_on_target(input) && node == input.target && !stays {
         let detaching = age.map(|age| format!(" (detaching for {age} s)")).unwrap_or_default();
         let message = format!("{label} is still attached to {node}{detaching}");
         let evidence = Evidence::new(object, "spec.nodeName", node, "another node, or none");

@@ -5,13 +5,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::super::storage::required;
 use super::super::{Draft, GateInput};
 use super::{Job, add, optional};
-use crate::api::{Evidence, Moment, Reason, SourceId};
+use crate::api::{Evidence, Moment, Reason, SourceId, Strategy};
 use crate::facts::Metadata;
 use crate::facts::backup::Progress;
 use crate::facts::longhorn::Volume;
 
-/// States in which nothing happens any more.
-const OVER: &[&str] = &["Completed", "Error", "Deleting"];
+/// States in which nothing happens any more; `Unknown` is final too (longhorn-manager, `backupInFinalState`).
+const OVER: &[&str] = &["Completed", "Error", "Unknown", "Deleting"];
 /// The same of system backups and restores.
 const SYSTEM_OVER: &[&str] = &["Ready", "Completed", "Error", "Deleting"];
 /// Types of tickets that are work in progress, and what it is.
@@ -50,7 +50,7 @@ pub(super) fn judge<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
         }
     }
     engines(draft, input, &places);
-    tickets(draft, input);
+    tickets(draft, input, &places);
     for backup in optional(draft, SourceId::LonghornBackups, &facts.longhorn_backups).unwrap_or_default() {
         if !OVER.contains(&backup.progress.phase.as_str()) && places.touches(input, &backup.subject) {
             let about =
@@ -114,11 +114,17 @@ fn engines<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, places: &Places<
 }
 
 /// Work for which Longhorn has attached a volume to the target.
-fn tickets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+fn tickets<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, places: &Places<'a>) {
     let attachments = optional(draft, SourceId::LonghornAttachments, &input.facts.longhorn_attachments);
     for attachment in attachments.unwrap_or_default() {
         for ticket in attachment.tickets.iter().filter(|ticket| ticket.node == input.target) {
             let Some((kind, work)) = WORK.iter().find(|(kind, _)| *kind == ticket.kind) else { continue };
+            // A standby volume has this ticket all its life; whether it restores now, gate `longhorn-volumes` tells. It
+            // still counts before a drain, since no eviction takes its engine off the node.
+            let standby = places.volumes.get(attachment.volume.as_str()).is_some_and(|volume| volume.standby);
+            if standby && kind.ends_with("restore-controller") && input.strategy == Strategy::CordonOnly {
+                continue;
+            }
             let message = format!("Longhorn {work} volume {} on {}", attachment.volume, input.target);
             let object = format!("VolumeAttachment {}", attachment.metadata.full_name());
             let evidence = Evidence::new(object, "spec.attachmentTickets", *kind, "no such ticket on the target");

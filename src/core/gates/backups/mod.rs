@@ -152,7 +152,7 @@ fn velero<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
 }
 
 /// Phases of CloudNativePG's backups in which nothing happens any more.
-const CNPG_OVER: &[&str] = &["completed", "failed", "walArchivingFailing"];
+const CNPG_OVER: &[&str] = &["completed", "failed", "walArchivingFailing", "invalid backup definition"];
 
 /// Whether CloudNativePG is installed.
 fn databases<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
@@ -206,8 +206,15 @@ const MOVERS: &[(&str, Option<&str>, &str)] = &[
     ("longhorn.io/job-task", None, "a recurring job of Longhorn"),
 ];
 
+/// How VolSync names the destinations of rsync. They run from one transfer to the next, so that waiting never ends.
+const LISTENERS: [&str; 2] = ["volsync-rsync-dst-", "volsync-rsync-tls-dst-"];
+
 /// A pod on the target that moves data for a backup or a restore.
 fn mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
+    // What a Deployment keeps running (VolSync's Syncthing) has no end to wait for, and goes on elsewhere.
+    if pod.is_of("ReplicaSet") {
+        return;
+    }
     // One that runs, and does not tell where, may be here.
     let here = pod.node_name.as_deref().map_or(pod.phase == "Running", |node| node == input.target);
     let fits = |(key, value, _): &&(&str, Option<&str>, &str)| {
@@ -219,5 +226,9 @@ fn mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
     let value = pod.metadata.labels.get(*key).map_or("", String::as_str);
     let evidence =
         Evidence::new(format!("Pod {name}"), format!("metadata.labels[{key}]"), value, "finished, or elsewhere");
+    if LISTENERS.iter().any(|start| pod.metadata.name.starts_with(start)) {
+        let message = format!("pod {name} on {target} listens for {maker}: a transfer at work would be cut");
+        return draft.warn(Reason::BackupPodOnTarget, message, evidence);
+    }
     add(draft, Reason::BackupPodOnTarget, message, pod.metadata.created, evidence);
 }

@@ -12,6 +12,8 @@ pub(super) struct Judge<'a> {
     nodes: &'a NodeIndex<'a>,
     cluster: &'a Cluster,
     instances: Vec<&'a Pod>,
+    /// A Job makes an instance on the target.
+    made_here: bool,
     object: String,
 }
 
@@ -23,7 +25,16 @@ impl<'a> Judge<'a> {
         cluster: &'a Cluster,
     ) -> Self {
         let instances = pods.iter().copied().filter(|pod| is_instance(pod, cluster)).collect();
-        Self { input, nodes, cluster, instances, object: format!("Cluster {}", cluster.metadata.full_name()) }
+        let made_here =
+            pods.iter().any(|pod| makes_instance(pod, cluster) && pod.node_name.as_deref() == Some(input.target));
+        Self {
+            input,
+            nodes,
+            cluster,
+            instances,
+            made_here,
+            object: format!("Cluster {}", cluster.metadata.full_name()),
+        }
     }
 
     fn name(&self) -> String {
@@ -53,7 +64,7 @@ impl<'a> Judge<'a> {
     }
 
     fn start(&self, draft: &mut Draft<'_>) {
-        let here = self.instances.iter().any(|pod| self.may_be_on_target(pod));
+        let here = self.made_here || self.instances.iter().any(|pod| self.may_be_on_target(pod));
         let status = if here { Status::Block } else { Status::Warn };
         self.transition(draft, status);
         self.complete(draft, self.cluster.instances, status);
@@ -205,6 +216,14 @@ fn is_instance(pod: &Pod, cluster: &Cluster) -> bool {
     let other = ["cnpg.io/jobRole", "cnpg.io/poolerName"].iter().any(|label| labels.contains_key(*label));
     let here = [cluster.metadata.namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str());
     here && of && !other && !pod.is_finished()
+}
+
+/// The pod of a Job that fills a new instance: cut short, it leaves the cluster stuck (cloudnative-pg#8882).
+fn makes_instance(pod: &Pod, cluster: &Cluster) -> bool {
+    let labels = &pod.metadata.labels;
+    let here = [cluster.metadata.namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str());
+    let of = labels.get("cnpg.io/cluster").is_none_or(|name| *name == cluster.metadata.name);
+    here && of && (labels.contains_key("cnpg.io/jobRole") || pod.is_of("Job")) && !pod.is_finished()
 }
 
 const fn told(text: &str) -> &str {

@@ -121,20 +121,22 @@ fn judge_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem
 fn evicting(system: &System<'_>, member: &Node) -> Option<Problem> {
     let name = &member.metadata.name;
     let here = || system.replicas().filter(|replica| replica.node == *name);
-    let from_disk = |disk: &&Disk| {
-        // A disk without a report may hold any of them.
-        disk.eviction_requested && here().any(|replica| disk.uuid.is_empty() || replica.disk == disk.uuid)
-    };
+    let from_disk = |disk: &&Disk| disk.eviction_requested && here().any(|replica| may_hold(disk, &replica.disk));
     let (field, from, count) = if member.eviction_requested && here().next().is_some() {
         ("spec.evictionRequested".to_owned(), name.clone(), here().count())
     } else if member.auto_evicting {
         ("status.autoEvicting".to_owned(), name.clone(), here().count())
     } else {
         let disk = member.disks.iter().find(from_disk)?;
-        let count = here().filter(|replica| disk.uuid.is_empty() || replica.disk == disk.uuid).count();
+        let count = here().filter(|replica| may_hold(disk, &replica.disk)).count();
         (format!("spec.disks[{}].evictionRequested", disk.name), format!("disk {} of {name}", disk.name), count)
     };
     let message = format!("Longhorn is moving replicas away from {from}: {count} left there");
     let evidence = Evidence::new(object(member), field, "true", "false, or no replica left there");
     Some(Problem::new(Status::Block, Reason::LonghornEvicting, message, evidence))
+}
+
+/// A disk without a report may hold any replica of its node, and a replica that names no disk may be on any.
+fn may_hold(disk: &Disk, of_replica: &str) -> bool {
+    disk.uuid.is_empty() || of_replica.is_empty() || of_replica == disk.uuid
 }

@@ -7,7 +7,7 @@ use crate::facts::longhorn::Volume;
 pub(super) fn judge(system: &System<'_>, problems: &mut Vec<Problem>) {
     for (volume, _) in system.volumes() {
         let attached = volume.state == "attached" && volume.metadata.deletion_timestamp.is_none();
-        if !attached {
+        if !attached || volume.migratable {
             continue;
         }
         let not_running = not_running(system, volume);

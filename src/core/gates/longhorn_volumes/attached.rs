@@ -135,12 +135,17 @@ fn rebuilding(view: &View<'_, '_>, copies: &[Copy<'_>]) -> Vec<Problem> {
             let evidence = view.evidence(format!("{name} healthyAt"), "not set", "a time");
             found.push(view.block(Reason::LonghornVolumeRebuilding, &what, evidence));
         } else if copy.replica.eviction_requested {
-            let what = format!("has a replica that is to be moved away: {}", places(view, std::iter::once(copy)));
-            let evidence = view.evidence(format!("{name} evictionRequested"), "true", "false");
-            found.push(view.block(Reason::LonghornVolumeRebuilding, &what, evidence));
+            found.push(to_be_moved(view, copy));
         }
     }
     found
+}
+
+/// A copy whose eviction is asked for: a rebuild is about to begin.
+pub(super) fn to_be_moved(view: &View<'_, '_>, copy: &Copy<'_>) -> Problem {
+    let what = format!("has a replica that is to be moved away: {}", places(view, std::iter::once(copy)));
+    let evidence = view.evidence(format!("{} evictionRequested", copy.replica.metadata.name), "true", "false");
+    view.block(Reason::LonghornVolumeRebuilding, &what, evidence)
 }
 
 fn one_rebuild(view: &View<'_, '_>, engine: &Engine, name: &str, seen_as: &str) -> Problem {

@@ -1,7 +1,7 @@
 //! A detached volume: always "unknown" to Longhorn; only its replicas tell the truth.
 
 use super::super::longhorn_settings::DrainPolicy;
-use super::attached::refused_drain;
+use super::attached::{refused_drain, to_be_moved};
 use super::view::{Copy, Problem, View, places};
 use super::volume::on_gone_nodes;
 use crate::api::{Moment, Reason, Status, Strategy};
@@ -23,6 +23,7 @@ pub(super) fn judge(view: &View<'_, '_>, problems: &mut Vec<Problem>) {
     if never_used || volume.robustness == "faulted" {
         return;
     }
+    problems.extend(evicted(view, &copies));
     let healthy: Vec<&Copy<'_>> = copies.iter().filter(|copy| copy.healthy).collect();
     if healthy.is_empty() {
         let bad = places(view, copies.iter());
@@ -48,6 +49,13 @@ pub(super) fn judge(view: &View<'_, '_>, problems: &mut Vec<Problem>) {
     if refused {
         problems.extend(held_drain(view, &others));
     }
+}
+
+/// Longhorn attaches a volume by itself to move a replica away. At handover the target's own do not matter.
+fn evicted(view: &View<'_, '_>, copies: &[Copy<'_>]) -> Option<Problem> {
+    let at_handover = view.moment() == Moment::Handover;
+    let copy = copies.iter().find(|copy| copy.replica.eviction_requested && !(at_handover && copy.on_target))?;
+    Some(to_be_moved(view, copy))
 }
 
 /// e) It cannot rebuild while it is detached. A warning, unless the only copy would go with the target.

@@ -44,7 +44,7 @@ impl<'a> Judge<'a> {
         };
         let mut judged = Vec::new();
         if with_others {
-            judged.extend(nodes::others(input, all).into_iter().filter(|node| nodes::not_ready(node).is_none()));
+            judged.extend(nodes::others(input, all).into_iter().filter(|node| !nodes::is_away(node)));
         }
         if input.moment != Moment::Handover {
             judged.extend(target);

@@ -61,7 +61,11 @@ fn nothing_more_is_read_without_cause_or_after_the_start() {
     for source in AT_START_ONLY {
         assert_eq!(selections(*source, &case.facts, &case.settings), []);
         for moment in Moment::ALL {
-            assert_eq!(sources_of(*moment, &case.settings).contains(source), *moment == Moment::Start);
+            let of_attachments = (*moment, *source) == (Moment::Handover, SourceId::PersistentVolumes);
+            assert_eq!(
+                sources_of(*moment, &case.settings).contains(source),
+                *moment == Moment::Start || of_attachments
+            );
         }
     }
 }
