@@ -684,6 +684,11 @@ spec:
                 description: The node before and after.
                 nullable: true
                 properties:
+                  addressesBefore:
+                    description: Internal and external IP addresses at the start.
+                    items:
+                      type: string
+                    type: array
                   bootIdAfter:
                     description: Boot ID after the return.
                     type: string
