@@ -9,7 +9,7 @@ metadata:
 rules:
   # what the gates read
   - apiGroups: [""]
-    resources: [nodes, services, pods]
+    resources: [nodes, services, pods, persistentvolumes]
     verbs: [list]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -31,6 +31,9 @@ rules:
     verbs: [list]
   - apiGroups: [postgresql.cnpg.io]
     resources: [clusters, backups]
+    verbs: [list]
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingwebhookconfigurations, mutatingwebhookconfigurations]
     verbs: [list]
   - apiGroups: [cilium.io]
     resources: [ciliumnodes]
@@ -288,7 +291,7 @@ metadata:
 rules:
   # what the gates read
   - apiGroups: [""]
-    resources: [nodes, services, pods]
+    resources: [nodes, services, pods, persistentvolumes]
     verbs: [list]
   - apiGroups: [coordination.k8s.io]
     resources: [leases]
@@ -310,6 +313,9 @@ rules:
     verbs: [list]
   - apiGroups: [postgresql.cnpg.io]
     resources: [clusters, backups]
+    verbs: [list]
+  - apiGroups: [admissionregistration.k8s.io]
+    resources: [validatingwebhookconfigurations, mutatingwebhookconfigurations]
     verbs: [list]
   - apiGroups: [cilium.io]
     resources: [ciliumnodes]

@@ -229,7 +229,7 @@ pub async fn run() -> Exit {
         Verb::Check(check) => check.run(&cli.common).await,
         Verb::Plan(plan) => Box::pin(plan.run(&cli.common)).await,
         Verb::Doctor(doctor) => doctor.run(&cli.common).await,
-        Verb::Lock(lock) => lock.run(&cli.common).await,
+        Verb::Lock(lock) => Box::pin(lock.run(&cli.common)).await,
         Verb::Matrix(matrix) => Box::pin(matrix.run(&cli.common)).await,
         Verb::PostCheck(check) => Box::pin(check.run(&cli.common)).await,
         Verb::Serve(serve) => serve.run(&cli.common).await,

@@ -42,7 +42,7 @@ async fn run_in(cluster: &Cluster, arguments: &[&str], interrupts: Interrupts, s
             Err(failure) => Err(failure.into()),
         },
         Verb::Resume(verb) => Box::pin(verb.on(&session, &cli.common, interrupts)).await,
-        Verb::Lock(super::lock::Lock::Release(verb)) => verb.on(&session, &cli.common).await,
+        Verb::Lock(super::lock::Lock::Release(verb)) => Box::pin(verb.on(&session, &cli.common)).await,
         _ => panic!("not one of these"),
     };
     match done {

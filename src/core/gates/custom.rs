@@ -70,7 +70,7 @@ fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
             }
         }
         _ if node.is_empty() || input.run.is_some() => {
-            draft.unknown(Reason::NotAsked, "nothing asked it", unread("not asked"))
+            draft.unknown(Reason::NotAsked, "nothing asked it", unread("not asked"));
         }
         _ => {
             let message = format!("nothing asked it about this node; of more than {MAX_NODES} nodes, name one");
