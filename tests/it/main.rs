@@ -11,12 +11,14 @@
 mod api;
 mod check;
 mod config;
+mod custom;
 mod demo;
 mod deploy;
 mod doctor;
 mod drain_limit;
 mod explain;
 mod live;
+mod pictures;
 mod plan;
 mod post_check;
 mod sick;

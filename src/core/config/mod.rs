@@ -4,6 +4,7 @@
 
 mod action;
 mod alerts;
+pub mod custom;
 mod drain;
 mod election;
 mod kured;
@@ -13,6 +14,7 @@ mod rules;
 mod run;
 mod scope;
 mod window;
+mod workloads;
 
 use std::collections::BTreeMap;
 
@@ -30,6 +32,7 @@ pub use parse::{ConfigError, ConfigErrors};
 pub use run::{RunSettings, WhenHealed};
 pub use scope::{Scope, ScopeSettings};
 pub use window::{Length, Mode, TimeOfDay, Weekday, Window, Zone};
+pub use workloads::{Database, Workloads};
 
 /// All settings.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -53,12 +56,20 @@ pub struct Settings {
     pub longhorn: Longhorn,
     /// VolumeAttachments.
     pub attachments: Attachments,
+    /// What gate `workloads` warns of.
+    pub workloads: Workloads,
+    /// Databases beside those of CloudNativePG.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub databases: Vec<Database>,
     /// The network plug-in's agents.
     pub network_agent: NetworkAgent,
     /// Flux.
     pub gitops: GitOps,
     /// Which alerts stop a run.
     pub alerts: Alerts,
+    /// Gates beside the built-in ones.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub custom: Vec<custom::CustomGate>,
     /// API servers and etcd.
     pub control_plane: ControlPlane,
     /// Deadlines and paces of a run.
@@ -91,9 +102,12 @@ impl Default for Settings {
             coredns: CoreDns::default(),
             longhorn: Longhorn::default(),
             attachments: Attachments::default(),
+            workloads: Workloads::default(),
+            databases: Vec::new(),
             network_agent: NetworkAgent::default(),
             gitops: GitOps::default(),
             alerts: Alerts::default(),
+            custom: Vec::new(),
             control_plane: ControlPlane::default(),
             run: RunSettings::default(),
             drain: DrainSettings::default(),

@@ -10,6 +10,7 @@ mod cilium_node;
 pub mod cnpg;
 mod common;
 mod config_map;
+pub mod custom;
 mod daemon_set;
 mod deployment;
 mod endpoint_slice;
@@ -24,16 +25,19 @@ mod maintenance;
 mod node;
 mod observation;
 mod overlay;
+mod persistent_volume;
 mod pod;
 mod pod_disruption_budget;
 mod pod_selector;
 mod read;
 mod replica_set;
+mod resources;
 mod service;
 mod source;
 mod stateful_set;
 pub mod upgrade;
 mod volume_attachment;
+mod webhooks;
 
 pub use alert::Alert;
 pub use cilium_node::CiliumNode;
@@ -49,15 +53,18 @@ pub use lease::Lease;
 pub use maintenance::{Maintenance, MaintenanceReport};
 pub use node::{Node, Taint};
 pub use observation::{FailureKind, Item, Listed, Malformed, Observation};
+pub use persistent_volume::PersistentVolume;
 pub use pod::{EmptyDir, Place, Pod};
 pub use pod_disruption_budget::{PodDisruptionBudget, UnhealthyPolicy};
 pub use pod_selector::PodSelector;
 pub use read::Fields;
 pub use replica_set::ReplicaSet;
+pub use resources::{Demand, Resources};
 pub use service::Service;
 pub use source::{Namespaces, SOURCES, Source, SourceSpec, spec_of};
 pub use stateful_set::StatefulSet;
 pub use volume_attachment::VolumeAttachment;
+pub use webhooks::{ClosedWebhook, Webhooks};
 
 use crate::matrix::{ApiServer, Matrix};
 
@@ -114,6 +121,18 @@ pub struct Facts {
     pub cnpg_clusters: Listed<cnpg::Cluster>,
     /// The pods of CloudNativePG, on all nodes. Read only where there is a cluster.
     pub cnpg_pods: Listed<Pod>,
+    /// PersistentVolumes. Read only where a pod of the target has a claim.
+    pub persistent_volumes: Listed<PersistentVolume>,
+    /// ValidatingWebhookConfigurations.
+    pub validating_webhooks: Listed<Webhooks>,
+    /// MutatingWebhookConfigurations.
+    pub mutating_webhooks: Listed<Webhooks>,
+    /// EndpointSlices of webhooks that fail closed and may run on the target.
+    pub webhook_endpoints: Listed<EndpointSlice>,
+    /// Pods of all nodes, as far as room or an identity provider is in question.
+    pub other_pods: Listed<Pod>,
+    /// The pods of the databases that the settings name by label.
+    pub database_pods: Listed<Pod>,
     /// The pods that network agents run in, on all nodes.
     pub network_agent_pods: Listed<Pod>,
     /// `ciliumnodes.cilium.io`.
@@ -158,6 +177,8 @@ pub struct Facts {
     pub matrix: Observation<Matrix>,
     /// The alerts that fire, where the settings say whom to ask.
     pub alerts: Listed<Alert>,
+    /// What the questions of custom gates were answered with.
+    pub custom: custom::Answers,
 }
 
 /// Something that can list a source without waiting: a dump, a world in memory.
@@ -192,6 +213,12 @@ impl Facts {
         self.longhorn_attachments = from.list(&longhorn::Attachment::SPEC);
         self.cnpg_clusters = from.list(&cnpg::Cluster::SPEC);
         self.cnpg_pods = from.list(&Pod::CNPG);
+        self.persistent_volumes = from.list(&PersistentVolume::SPEC);
+        self.validating_webhooks = from.list(&Webhooks::SPEC);
+        self.mutating_webhooks = from.list(&Webhooks::MUTATING);
+        self.webhook_endpoints = from.list(&EndpointSlice::OF_WEBHOOKS);
+        self.other_pods = from.list(&Pod::OTHERS);
+        self.database_pods = from.list(&Pod::DATABASES);
         self.network_agent_pods = from.list(&Pod::NETWORK_AGENTS);
         self.cilium_nodes = from.list(&CiliumNode::SPEC);
         self.upgrade_plans = from.list(&upgrade::Plan::SPEC);

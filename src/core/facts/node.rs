@@ -1,7 +1,7 @@
 //! Nodes.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata};
+use super::{Condition, Fields, Malformed, Metadata, Resources};
 use crate::api::{SourceId, names};
 
 /// A Node.
@@ -21,8 +21,12 @@ pub struct Node {
     pub kernel_version: String,
     /// `status.addresses` of type InternalIP.
     pub internal_ips: Vec<String>,
+    /// `status.addresses` of type ExternalIP.
+    pub external_ips: Vec<String>,
     /// `spec.podCIDRs`: what its pods may have addresses of, one a family; empty where nobody gives node CIDRs.
     pub pod_cidrs: Vec<String>,
+    /// `status.allocatable`; none where it is missing or cannot be understood.
+    pub allocatable: Option<Resources>,
     /// The manager that owns `spec.unschedulable` (`metadata.managedFields`), if the document shows it.
     pub unschedulable_manager: Option<String>,
 }
@@ -44,6 +48,12 @@ impl Node {
     #[must_use]
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind == kind)
+    }
+
+    /// Its internal and external IP addresses.
+    #[must_use]
+    pub fn addresses(&self) -> Vec<String> {
+        [self.internal_ips.as_slice(), self.external_ips.as_slice()].concat()
     }
 
     /// Whether it is cordoned, by the field or by the taint that the controllers keep beside it.
@@ -89,8 +99,10 @@ impl Source for Node {
             conditions: Condition::list(&status)?,
             boot_id: info.str("bootID")?.to_owned(),
             kernel_version: info.optional_str("kernelVersion")?.unwrap_or_default().to_owned(),
-            internal_ips: internal_ips(&status)?,
+            internal_ips: addresses(&status, "InternalIP")?,
+            external_ips: addresses(&status, "ExternalIP")?,
             pod_cidrs: spec.strings("podCIDRs")?,
+            allocatable: status.object("allocatable").and_then(|all| Resources::of(&all)).ok(),
             unschedulable_manager: unschedulable_manager(&root.object("metadata")?)?,
         })
     }
@@ -100,10 +112,10 @@ fn taint(entry: &Fields<'_>) -> Result<Taint, Malformed> {
     Ok(Taint { key: entry.str("key")?.to_owned(), effect: entry.str("effect")?.to_owned() })
 }
 
-fn internal_ips(status: &Fields<'_>) -> Result<Vec<String>, Malformed> {
+fn addresses(status: &Fields<'_>, kind: &str) -> Result<Vec<String>, Malformed> {
     let mut found = Vec::new();
     for address in status.objects("addresses")? {
-        if address.str("type")? == "InternalIP" {
+        if address.str("type")? == kind {
             found.push(address.str("address")?.to_owned());
         }
     }
