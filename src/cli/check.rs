@@ -1,12 +1,14 @@
 //! `maint check`: gather facts, ask all gates, render. Changes nothing.
 
+use std::collections::BTreeMap;
+
 use clap::Args;
 use maint_core::api::{Finding, Moment, SourceId, Trigger, UnknownName};
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::{Facts, Item, Observation};
-use maint_core::gates::{GateInput, evaluate, sources_of};
+use maint_core::gates::{Survey, sources_of};
 use maint_core::report::{self, CheckReport, Question};
-use maint_core::state::Since;
+use maint_core::state::{Since, since_of_wish};
 
 use super::input::{Gathered, Input, machine_clock};
 use super::{Common, Exit, Failure, Output, terminal};
@@ -35,8 +37,8 @@ impl Check {
         let settings = common.settings()?;
         let scope = Scope::find(&settings, &self.scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
         let sources = sources_of(self.moment, &settings);
-        let gathered = self.input.gather(common, &settings, sources, self.node.as_deref()).await?;
-        let report = self.judge(&gathered, &settings, &scope)?;
+        let mut gathered = self.input.gather(common, &settings, sources, self.node.as_deref()).await?;
+        let report = self.judge(&mut gathered, &settings, &scope)?;
         match common.output {
             Output::Text => terminal::data(&report::check(&report, common.paint()))?,
             Output::Json => terminal::json(&report)?,
@@ -44,27 +46,22 @@ impl Check {
         Ok(report.verdict.into())
     }
 
-    fn judge(&self, gathered: &Gathered, settings: &Settings, scope: &Scope) -> anyhow::Result<CheckReport> {
+    fn judge(&self, gathered: &mut Gathered, settings: &Settings, scope: &Scope) -> anyhow::Result<CheckReport> {
         let Gathered { facts, now, origin } = gathered;
         let trigger = if self.manual { Trigger::Manual } else { Trigger::Unattended };
         let since = Since::of(facts, settings);
-        let ask = |target: &str| -> Vec<Finding> {
-            let mut findings = evaluate(&GateInput {
-                facts,
-                settings,
-                target,
-                scope,
-                strategy: scope.strategy,
-                moment: self.moment,
-                trigger,
-                run: None,
-                now: *now,
-            });
-            since.fill(&mut findings);
-            findings
-        };
-        let answers =
-            targets(facts, self.node.as_deref())?.into_iter().map(|node| (node.clone(), ask(&node))).collect();
+        let nodes = targets(facts, self.node.as_deref())?;
+        let survey = Survey { settings, scope, moment: self.moment, trigger, now: *now };
+        let findings = survey.answers(facts, &nodes);
+        let mut answers: Vec<(String, Vec<Finding>)> = nodes.into_iter().zip(findings).collect();
+        let waiting = facts.maintenances.good().filter(|wish| !wish.waits_since.is_empty());
+        let wishes: BTreeMap<_, _> = waiting.map(|wish| (wish.node_name.as_str(), wish)).collect();
+        for (node, findings) in &mut answers {
+            since.fill(findings);
+            if let Some(wish) = wishes.get(node.as_str()) {
+                since_of_wish(wish, findings);
+            }
+        }
         let question = Question {
             scope: scope.name.clone(),
             strategy: scope.strategy,

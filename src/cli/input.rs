@@ -54,7 +54,8 @@ impl Input {
         format!(" --from {}{now}{complete}", quoted(&path.display().to_string()))
     }
 
-    /// Reads what is wanted, from the cluster or the dump; live, of pods those of this node, if one is named.
+    /// Reads what is wanted, from the cluster or the dump; live, if a node is named, of pods its own and of a large
+    /// matrix its row and column.
     ///
     /// # Errors
     /// If the cluster cannot be asked at all, or the dump cannot be judged.
@@ -67,7 +68,8 @@ impl Input {
     ) -> anyhow::Result<Gathered> {
         let Some(path) = &self.from else {
             let live = Live::connect(&common.access(), settings).await?;
-            let facts = live.facts(&Wanted { sources, target: node.map(str::to_owned), every_pair: true }).await;
+            let facts =
+                live.facts(&Wanted { sources, target: node.map(str::to_owned), every_pair: node.is_none() }).await;
             let origin = Origin { kind: "live", name: live.source(), clock: Clock::Machine };
             return Ok(Gathered { facts, now: live.now(), origin });
         };

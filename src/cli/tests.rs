@@ -3,6 +3,7 @@
 mod cluster;
 mod lock;
 mod reboot;
+mod runbooks;
 
 use clap::{CommandFactory as _, Parser as _};
 use maint_core::config::Settings;

@@ -114,6 +114,9 @@ pub enum ReadError {
     /// The continue token is too old (410): the list must be read from its beginning.
     #[error("the list changed too much while it was read: {0}")]
     Expired(String),
+    /// The storage of the kind is starting (429): its CRD is new, or the API server is.
+    #[error("{0}")]
+    Starting(String),
     /// 401 or 403.
     #[error("{0}")]
     Forbidden(String),
@@ -137,7 +140,7 @@ impl ReadError {
             Self::Forbidden(_) => Some(FailureKind::Forbidden),
             Self::Timeout(_) => Some(FailureKind::Timeout),
             Self::Transport(_) => Some(FailureKind::Transport),
-            Self::Server(_) | Self::Expired(_) => Some(FailureKind::Server),
+            Self::Server(_) | Self::Expired(_) | Self::Starting(_) => Some(FailureKind::Server),
         }
     }
 

@@ -19,6 +19,8 @@ mod explain;
 mod live;
 mod plan;
 mod post_check;
+#[cfg(target_os = "linux")]
+mod scale;
 mod sick;
 mod support;
 mod tidy;

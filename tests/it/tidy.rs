@@ -1,10 +1,11 @@
 //! Rules of the tree that no compiler checks. `MAINT_BLESS=1` writes what is generated instead of comparing it.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
 use maint_core::api::Reason;
+use maint_core::facts::SOURCES;
 use maint_core::gates::{COMMON_REASONS, GATES};
 
 use crate::support::{DUMP, maint, root};
@@ -214,6 +215,11 @@ fn every_reason_has_a_runbook_with_its_headings() {
             bad.push(format!("runbooks/{reason}.md has the headings {found:?}"));
         }
     }
+    for path in files("runbooks/operations", ".md") {
+        if text_of(&path).lines().filter(|line| line.starts_with("## ")).ne(HEADINGS) {
+            bad.push(format!("{} has other headings", shown(&path)));
+        }
+    }
     none("runbooks", &bad);
     println!("figure gates.count {} gates", GATES.len());
     println!("figure reasons.count {} reasons", Reason::ALL.len());
@@ -294,10 +300,26 @@ fn the_readme_shows_what_is() {
     let codes = help.split_once("Exit codes:\n").expect("the help tells the exit codes").1;
     let codes = codes.lines().fold(String::from("```\n"), |text, line| text + line + "\n") + "```\n";
     let mut wanted = readme.clone();
-    for (name, text) in [("gates", gates), ("blocked", blocked), ("exit codes", codes)] {
+    for (name, text) in [("gates", gates), ("blocked", blocked), ("exit codes", codes), ("dump", dump_line())] {
         wanted = fill(&wanted, name, &text);
     }
     same_or_bless(&root().join("README.md"), &wanted);
+}
+
+/// The line that saves a dump: every row of the source table, and the CRDs.
+fn dump_line() -> String {
+    let crds = ("/apis/apiextensions.k8s.io/v1".to_owned(), BTreeSet::from(["customresourcedefinitions"]));
+    let mut groups = BTreeMap::from([crds]);
+    for spec in SOURCES {
+        let base = if spec.group.is_empty() { "/api".to_owned() } else { format!("/apis/{}", spec.group) };
+        groups.entry(format!("{base}/{}", spec.version)).or_default().insert(spec.resource);
+    }
+    let path = |(base, resources): (String, BTreeSet<&str>)| match Vec::from_iter(resources).as_slice() {
+        [only] => format!("{base}/{only}"),
+        several => format!("{base}/{{{}}}", several.join(",")),
+    };
+    let paths = groups.into_iter().map(path).collect::<Vec<_>>().join(" ");
+    format!("```sh\nfor list in {paths}; do kubectl get --raw $list; done > dump.json\n```\n")
 }
 
 #[test]

@@ -175,7 +175,7 @@ impl Objects {
             self.mark(spec.id, Said::Refused { kind: FailureKind::Partial, detail });
         }
         let is_crd = |api_version: &str, kind: &str| group_of(api_version) == CRD_GROUP && kind == CRD_KIND;
-        if !items.is_empty() && (is_crd(api_version, of) || items.iter().all(|item| is_crd_item(item, is_crd))) {
+        if is_crd(api_version, of) || (!items.is_empty() && items.iter().all(|item| is_crd_item(item, is_crd))) {
             if !is_page {
                 self.take_crds(&items);
             }

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::gate::names;
-use super::{GateId, Reason};
+use super::{GateId, Outlook, Reason};
 use crate::planted::{self, Bug};
 
 names! {
@@ -72,6 +72,9 @@ pub struct Finding {
     /// Since when it is so, where the API tells.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub since: Option<Timestamp>,
+    /// What would end it; none for what is fine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outlook: Option<Outlook>,
 }
 
 impl Finding {

@@ -385,6 +385,25 @@ pub struct FindingRecord {
     /// What it was seen on, for "no worse than before"; cut.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub evidence: Vec<EvidenceRecord>,
+    /// How many pieces of evidence were cut.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub evidence_left_out: Option<i64>,
+    /// What would end it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub outlook: Option<OutlookRecord>,
+}
+
+/// The way out of a finding, kept.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct OutlookRecord {
+    /// What would unblock it.
+    pub needs: String,
+    /// Whether that comes without a person: yes, perhaps or no.
+    pub heals: String,
+    /// When the wait ends that it depends on. RFC 3339 UTC.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub wait_ends: Option<String>,
 }
 
 /// One object's field that led to a finding, kept.

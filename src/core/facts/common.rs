@@ -40,8 +40,9 @@ impl Metadata {
     /// If the name is missing or a field has the wrong type.
     pub fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
         let metadata = root.object("metadata")?;
-        let mut annotations = metadata.string_map("annotations")?;
-        annotations.retain(|name, _| Self::KEPT_ANNOTATIONS.iter().any(|prefix| name.starts_with(prefix)));
+        let is_kept = |name: &str| Self::KEPT_ANNOTATIONS.iter().any(|prefix| name.starts_with(prefix));
+        // A new map: one that was emptied keeps its memory.
+        let annotations = metadata.string_map("annotations")?.into_iter().filter(|(name, _)| is_kept(name)).collect();
         Ok(Self {
             name: metadata.str("name")?.to_owned(),
             namespace: metadata.optional_str("namespace")?.unwrap_or_default().to_owned(),
@@ -59,6 +60,55 @@ impl Metadata {
     #[must_use]
     pub fn full_name(&self) -> String {
         if self.namespace.is_empty() { self.name.clone() } else { format!("{}/{}", self.namespace, self.name) }
+    }
+}
+
+/// Of `metadata` only who it is and whether it goes: for kinds that come by the ten thousand, where labels alone would
+/// take more memory than all that gates read.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Identity {
+    /// `metadata.name`.
+    pub name: String,
+    /// `metadata.namespace`.
+    pub namespace: String,
+    /// `metadata.deletionTimestamp`.
+    pub deletion_timestamp: Option<Timestamp>,
+}
+
+impl Identity {
+    /// Reads `metadata` of a document, as strictly as [`Metadata::of`].
+    pub fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let Metadata { name, namespace, deletion_timestamp, .. } = Metadata::of(root)?;
+        Ok(Self { name, namespace, deletion_timestamp })
+    }
+
+    /// `namespace/name`, or the name alone.
+    #[must_use]
+    pub fn full_name(&self) -> String {
+        if self.namespace.is_empty() { self.name.clone() } else { format!("{}/{}", self.namespace, self.name) }
+    }
+}
+
+/// A map of a few texts, in the order of their keys: a tree takes half a kilobyte for its first entry.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Pairs(Box<[(String, String)]>);
+
+impl Pairs {
+    /// The value of a key.
+    #[must_use]
+    pub fn get(&self, key: &str) -> Option<&String> {
+        self.entries().find(|(known, _)| *known == key).map(|(_, value)| value)
+    }
+
+    /// Keys and values.
+    pub fn entries(&self) -> impl Iterator<Item = (&String, &String)> {
+        self.0.iter().map(|(key, value)| (key, value))
+    }
+}
+
+impl From<BTreeMap<String, String>> for Pairs {
+    fn from(map: BTreeMap<String, String>) -> Self {
+        Self(map.into_iter().collect())
     }
 }
 
@@ -149,7 +199,12 @@ impl Condition {
     /// # Errors
     /// If an entry lacks type or status, or its status is none of the three words.
     pub fn list(status: &Fields<'_>) -> Result<Vec<Self>, Malformed> {
-        status.objects("conditions")?.iter().map(Self::one).collect()
+        let entries = status.objects("conditions")?;
+        let mut conditions = Vec::with_capacity(entries.len());
+        for entry in &entries {
+            conditions.push(Self::one(entry)?);
+        }
+        Ok(conditions)
     }
 
     fn one(entry: &Fields<'_>) -> Result<Self, Malformed> {

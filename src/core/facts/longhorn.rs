@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Malformed, Metadata};
+use super::{Condition, Fields, Identity, Malformed, Pairs};
 use crate::api::SourceId;
 
 pub use system::{Attachment, Disk, InstanceManager, Node, Ticket};
@@ -33,7 +33,7 @@ const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> Sourc
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Volume {
     /// Name, deletion.
-    pub metadata: Metadata,
+    pub metadata: Identity,
     /// `spec.numberOfReplicas`
     pub number_of_replicas: i64,
     /// `spec.size`: bytes, a number written as text in the API.
@@ -72,7 +72,7 @@ pub struct Volume {
     pub persistent_volume: String,
     /// `metadata.creationTimestamp`
     pub created: Option<Timestamp>,
-    /// `status.conditions`; types changed case between releases.
+    /// Of `status.conditions` Scheduled and Restore; types changed case between releases.
     pub conditions: Vec<Condition>,
 }
 
@@ -87,7 +87,7 @@ impl Source for Volume {
         let kubernetes = status.optional_object("kubernetesStatus")?;
         let kubernetes = kubernetes.as_ref();
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Identity::of(root)?,
             number_of_replicas: number_of_replicas(&spec, &data_layout)?,
             size: bytes(&spec, "size")?.ok_or_else(|| spec.malformed("size", "is missing"))?,
             access_mode: text(&spec, "accessMode")?,
@@ -107,7 +107,7 @@ impl Source for Volume {
             claim: kubernetes.map_or(Ok(None), claim)?,
             persistent_volume: kubernetes.map_or_else(|| Ok(String::new()), |status| text(status, "pvName"))?,
             created: root.object("metadata")?.optional_time("creationTimestamp")?,
-            conditions: Condition::list(&status)?,
+            conditions: conditions(&status, &["Scheduled", "Restore"])?,
         })
     }
 }
@@ -121,6 +121,14 @@ impl Volume {
     pub fn condition(&self, kind: &str) -> Option<&Condition> {
         self.conditions.iter().find(|condition| condition.kind.eq_ignore_ascii_case(kind))
     }
+}
+
+/// The conditions of these types, in whatever case. All must be readable.
+fn conditions(status: &Fields<'_>, kinds: &[&str]) -> Result<Vec<Condition>, Malformed> {
+    let mut all = Condition::list(status)?;
+    all.retain(|condition| kinds.iter().any(|kind| condition.kind.eq_ignore_ascii_case(kind)));
+    all.shrink_to_fit();
+    Ok(all)
 }
 
 fn text(from: &Fields<'_>, key: &str) -> Result<String, Malformed> {
@@ -170,7 +178,7 @@ fn claim(kubernetes: &Fields<'_>) -> Result<Option<String>, Malformed> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Replica {
     /// Name, deletion.
-    pub metadata: Metadata,
+    pub metadata: Identity,
     /// `spec.volumeName`
     pub volume: String,
     /// `spec.nodeID`; empty while unscheduled.
@@ -194,7 +202,7 @@ impl Source for Replica {
         let spec = root.object("spec")?;
         let status = root.optional_object("status")?;
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Identity::of(root)?,
             volume: spec.str("volumeName")?.to_owned(),
             node: spec.str("nodeID")?.to_owned(),
             healthy_at: written_time(&spec, "healthyAt")?,
@@ -210,13 +218,13 @@ impl Source for Replica {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Engine {
     /// Name, deletion.
-    pub metadata: Metadata,
+    pub metadata: Identity,
     /// `spec.volumeName`
     pub volume: String,
     /// `status.replicaModeMap`: RW, WO or ERR by replica name.
-    pub replica_modes: BTreeMap<String, String>,
+    pub replica_modes: Pairs,
     /// `status.currentReplicaAddressMap`: `ip:port` by replica name.
-    pub replica_addresses: BTreeMap<String, String>,
+    pub replica_addresses: Pairs,
     /// `status.currentState`: running, stopped, error ...; empty before the first report.
     pub current_state: String,
     /// `status.currentSize`: bytes, a number written as text in the API; none before the first report.
@@ -276,10 +284,10 @@ impl Source for Engine {
             }
         }
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Identity::of(root)?,
             volume: root.object("spec")?.str("volumeName")?.to_owned(),
-            replica_modes: status.string_map("replicaModeMap")?,
-            replica_addresses: addresses(&status)?,
+            replica_modes: status.string_map("replicaModeMap")?.into(),
+            replica_addresses: addresses(&status)?.into(),
             current_state: text(&status, "currentState")?,
             current_size: bytes(&status, "currentSize")?,
             is_expanding: status.optional_bool("isExpanding")?,
@@ -308,7 +316,7 @@ fn bare_address(address: &str) -> &str {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setting {
     /// Name.
-    pub metadata: Metadata,
+    pub metadata: Identity,
     /// Top-level `value`; JSON per data engine for some since 1.10.
     pub value: String,
 }
@@ -317,6 +325,6 @@ impl Source for Setting {
     const SPEC: SourceSpec = spec(SourceId::LonghornSettings, "Setting", "settings");
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        Ok(Self { metadata: Metadata::of(root)?, value: root.str("value")?.to_owned() })
+        Ok(Self { metadata: Identity::of(root)?, value: root.str("value")?.to_owned() })
     }
 }

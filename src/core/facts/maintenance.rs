@@ -35,6 +35,15 @@ pub struct Maintenance {
     pub step_started: Option<Timestamp>,
     /// `status.heldAt`: when it was last held.
     pub held_at: Option<Timestamp>,
+    /// Of a wish, `status.findings` that say since when: gate, reason and first object, and that time.
+    pub waits_since: Vec<((String, String, String), Timestamp)>,
+}
+
+/// One of `status.findings`. It only dates what is found anyway, so that an odd one is passed over.
+fn dated(finding: &Fields<'_>) -> Option<((String, String, String), Timestamp)> {
+    let object = finding.objects("evidence").ok()?.first()?.str("object").ok()?;
+    let key = (finding.str("gate").ok()?.to_owned(), finding.str("reason").ok()?.to_owned(), object.to_owned());
+    Some((key, finding.optional_time("since").ok()??))
 }
 
 impl Maintenance {
@@ -67,6 +76,8 @@ impl Source for Maintenance {
         let spec = root.object("spec")?;
         let text = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_str(key));
         let time = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_time(key));
+        let waiting = status.as_ref().filter(|_| phase == Some("Pending"));
+        let findings = waiting.and_then(|status| status.objects("findings").ok()).unwrap_or_default();
         Ok(Self {
             metadata: Metadata::of(root)?,
             node_name: spec.str("nodeName")?.to_owned(),
@@ -79,6 +90,7 @@ impl Source for Maintenance {
             outcome: text("outcome")?.unwrap_or_default().to_owned(),
             step_started: time("stepStartedAt")?,
             held_at: time("heldAt")?,
+            waits_since: findings.iter().filter_map(dated).collect(),
             phase: phase.unwrap_or("Pending").to_owned(),
             opening: opening.map(str::to_owned),
         })

@@ -37,7 +37,7 @@ mod volume_attachment;
 
 pub use alert::Alert;
 pub use cilium_node::CiliumNode;
-pub use common::{Condition, LabelSelector, Metadata, OwnerReference, TriState};
+pub use common::{Condition, Identity, LabelSelector, Metadata, OwnerReference, Pairs, TriState};
 pub use config_map::ConfigMap;
 pub use daemon_set::{Container, DaemonSet};
 pub use deployment::Deployment;

@@ -12,7 +12,7 @@ use super::reading::{document, in_flight, installed, required};
 use super::{Draft, GateInput, GateSpec, Verdict};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::{
-    Evidence, Finding, GateId, Halt, Hold, Moment, Policy, Proven, Reason, SourceId, Status, Trigger, is_over,
+    Evidence, Finding, GateId, Halt, Heals, Hold, Moment, Policy, Proven, Reason, SourceId, Status, Trigger, is_over,
 };
 use crate::config::Mode;
 use crate::facts::{Maintenance, MaintenanceReport, Node};
@@ -90,6 +90,9 @@ fn halted<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let message = format!("{} halted maint at {} {end}: {}; {}", halt.by, halt.since, halt.reason, waits(input.moment));
     let evidence = Evidence::new(object, field, format!("halted by {}", halt.by), "not there, or over");
     draft.add(Status::Block, Reason::Halted, message, Some(halt.since), vec![evidence]);
+    if halt.until.is_some() {
+        draft.heals(Heals::Yes, halt.until);
+    }
 }
 
 fn on_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
@@ -109,6 +112,9 @@ fn on_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
         message,
         Evidence::new(object, field, format!("held by {}", hold.by), "not there, or over"),
     );
+    if hold.until.is_some() {
+        draft.heals(Heals::Yes, hold.until);
+    }
 }
 
 fn leader_on_target(input: &GateInput<'_>, draft: &mut Draft<'_>) {

@@ -48,6 +48,13 @@ fn check(input: &GateInput<'_>) -> Finding {
     dns::no_worse_than_baseline(input, draft.finish(pass))
 }
 
+/// The nodes that may get another answer than the rest at the start: those that answer DNS.
+pub(super) fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+    let dns = dns::read(&mut Draft::new(GateId::CorednsSpread, input), input);
+    let places: BTreeSet<&str> = dns.iter().flat_map(Dns::places).collect();
+    input.facts.nodes.good().map(|node| node.metadata.name.as_str()).filter(|name| places.contains(name)).collect()
+}
+
 fn ready_nodes(count: usize) -> String {
     if count == 1 { "1 Ready node".to_owned() } else { format!("{count} Ready nodes") }
 }

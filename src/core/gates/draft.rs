@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 
 use super::GateInput;
-use crate::api::{Evidence, Finding, GateId, Reason, SourceId, Status};
-use crate::facts::{Item, Listed, Observation, spec_of};
+use crate::api::{Evidence, Finding, GateId, Heals, Outlook, Reason, SourceId, Status};
+use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
 use crate::planted::{self, Bug};
 
 /// What a source says to a gate.
@@ -28,10 +28,12 @@ struct Problem {
     message: String,
     since: Option<Timestamp>,
     evidence: Vec<Evidence>,
+    /// Where the gate knows more than the reason says.
+    outlook: Option<Outlook>,
 }
 
 /// A finding in the making.
-#[derive(Debug)]
+#[derive(Debug, Clone)]
 pub struct Draft<'a> {
     input: &'a GateInput<'a>,
     gate: GateId,
@@ -100,6 +102,9 @@ impl<'a> Draft<'a> {
                     format!("{source} could not be read ({kind}): {detail}"),
                     Evidence::new(source.as_str(), "read", kind.as_str(), "an answer"),
                 );
+                if *kind == FailureKind::Forbidden {
+                    self.heals(Heals::No, None);
+                }
                 Read::Unreadable
             }
         }
@@ -129,7 +134,21 @@ impl<'a> Draft<'a> {
         since: Option<Timestamp>,
         evidence: Vec<Evidence>,
     ) {
-        self.problems.push(Problem { status, reason, message, since, evidence });
+        self.problems.push(Problem { status, reason, message, since, evidence, outlook: None });
+    }
+
+    /// Says of the problem that was added last whether and when it heals, where that is not as usual for its reason.
+    pub fn heals(&mut self, heals: Heals, wait_ends: Option<Timestamp>) {
+        if let Some(last) = self.problems.last() {
+            self.outlook(Outlook::of(last.reason).healing(heals, wait_ends));
+        }
+    }
+
+    /// Gives the problem that was added last a way out of its own.
+    pub fn outlook(&mut self, outlook: Outlook) {
+        if let Some(last) = self.problems.last_mut() {
+            last.outlook = Some(outlook);
+        }
     }
 
     /// Whether something blocks or is unknown so far.
@@ -159,9 +178,14 @@ impl<'a> Draft<'a> {
                 (worst.status, worst.reason, format!("{}{}", worst.message, more(worst.reason, rest)), worst.since)
             }
         };
+        // Beside what stops, a warning need not end.
+        let in_the_way = self.problems.iter_mut().filter(|problem| problem.status >= status.min(Status::Unknown));
+        let outlooks: Vec<Outlook> =
+            in_the_way.map(|problem| problem.outlook.take().unwrap_or_else(|| Outlook::of(problem.reason))).collect();
         let mut evidence: Vec<Evidence> = self.problems.into_iter().flat_map(|problem| problem.evidence).collect();
         let evidence_left_out = evidence.len().saturating_sub(Finding::MAX_EVIDENCE);
         evidence.truncate(Finding::MAX_EVIDENCE);
+        evidence.shrink_to_fit();
         Finding {
             gate: self.gate,
             status,
@@ -171,6 +195,7 @@ impl<'a> Draft<'a> {
             evidence_left_out,
             observed_at: self.observed_at,
             since,
+            outlook: Outlook::of_all(&outlooks),
         }
     }
 }
@@ -211,7 +236,7 @@ const DEFAULT_MAX_AGE_SECONDS: i64 = 60;
 mod tests {
     use super::super::testing::Case;
     use super::*;
-    use crate::facts::{FailureKind, Malformed};
+    use crate::facts::Malformed;
 
     #[test]
     fn the_worst_problem_speaks_and_the_others_are_counted() {
@@ -226,6 +251,23 @@ mod tests {
         assert_eq!((finding.status, finding.reason), (Status::Block, Reason::Halted));
         assert_eq!(finding.message, "a block; and 2 more (ObservationFailed, PostCheckMissing)");
         assert_eq!(finding.evidence.len(), 3);
+    }
+
+    #[test]
+    fn the_way_out_is_that_of_what_stops() {
+        let case = Case::default();
+        let input = case.input();
+        let mut draft = Draft::new(GateId::Control, &input);
+        let heals = |draft: &Draft<'_>| draft.clone().finish("fine").outlook.map(|outlook| outlook.heals);
+        assert_eq!(heals(&draft), None);
+        draft.warn(Reason::ObserveMode, "stays", Evidence::new("Node a", "f", "v", "w"));
+        assert_eq!(heals(&draft), Some(Heals::No));
+        draft.block(Reason::BackupRunning, "ends", Evidence::new("Node a", "f", "v", "w"));
+        assert_eq!(heals(&draft), Some(Heals::Yes));
+        let refused: Listed<u8> =
+            Observation::Failed { kind: FailureKind::Forbidden, detail: "no".into(), at: input.now };
+        let _ = draft.read(SourceId::Nodes, &refused);
+        assert_eq!(heals(&draft), Some(Heals::No));
     }
 
     #[test]

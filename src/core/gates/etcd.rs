@@ -49,7 +49,7 @@ pub(super) fn judge<'a>(
 }
 
 /// A member is what the label says, or what the condition speaks of: a lost label makes no member vanish.
-fn is_member(node: &Node) -> bool {
+pub(super) fn is_member(node: &Node) -> bool {
     node.is_etcd() || node.condition(CONDITION).is_some()
 }
 

@@ -16,7 +16,7 @@ use jiff::Timestamp;
 
 use super::reading::{deletion_taint, in_flight, installed, node_exists, required};
 use super::{Draft, GateInput, GateSpec, nodes};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Heals, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance, Node};
 use crate::kured::hold::{is_of, owner_of};
 use crate::kured::lock::{Entry, Format, Lock, MANUAL};
@@ -208,6 +208,7 @@ fn judge_lock(
         if holder == MANUAL {
             let message = format!("a person holds kured's lock on {object} by hand (nodeID `{MANUAL}`){age}");
             draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
+            draft.heals(Heals::No, None);
         } else if node_exists(input, holder) {
             let message = format!("node {holder} holds kured's lock on {object}{age}");
             draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);

@@ -109,6 +109,24 @@ fn check(input: &GateInput<'_>) -> Finding {
     draft.finish(format!("all {green} paths from {} API servers to the kubelets are whole{without}", servers.len()))
 }
 
+/// The workers that may get another answer than the rest at the start: those with a pair that is not green. Where these
+/// are far more than may fail, it matters only to the first, which the evidence names.
+pub(super) fn standing_out<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
+    let facts = input.facts;
+    let (Some(matrix), Some(servers)) = (facts.matrix.known(), facts.api_servers.known()) else {
+        return BTreeSet::new();
+    };
+    let pairs = expected(input, matrix, servers, &facts.nodes.good().collect::<Vec<_>>());
+    let may_fail = usize::try_from(input.settings.limits.max_unavailable).unwrap_or(usize::MAX);
+    let mut red: BTreeMap<(&str, CellVerdict), Vec<&str>> = BTreeMap::new();
+    for pair in pairs.iter().filter(|pair| pair.verdict() != CellVerdict::Green && !pair.node.is_control_plane()) {
+        red.entry((&pair.server.name, pair.verdict())).or_default().push(&pair.node.metadata.name);
+    }
+    let first =
+        red.into_values().flat_map(|nodes| nodes.into_iter().take(may_fail.saturating_add(Finding::MAX_EVIDENCE)));
+    first.chain(matrix.around.as_deref()).collect()
+}
+
 /// The matrix is larger than what is asked in full: only what the target's maintenance can break is asked.
 fn around_target(input: &GateInput<'_>, matrix: &Matrix) -> bool {
     matrix.around.as_deref() == Some(input.target)
@@ -165,7 +183,8 @@ fn excuse(input: &GateInput<'_>, pairs: &mut [Pair<'_>]) {
     let tolerated = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;
     let back = matches!(input.moment, Moment::Verify | Moment::Settle);
     for pair in pairs.iter_mut().filter(|pair| pair.verdict() != CellVerdict::Green) {
-        let other_end = away.iter().find(|name| pair.touches(name));
+        let ends = [Some(pair.node.metadata.name.as_str()), pair.server.node.as_deref()];
+        let other_end = ends.into_iter().flatten().filter(|name| away.contains(name)).min();
         pair.excused = match other_end {
             Some(name) if input.moment == Moment::Verify => Some(format!(
                 "node {name} is not Ready, which does not keep {} cordoned; no other node starts",

@@ -18,6 +18,7 @@ mod disruption_budgets;
 mod dns;
 mod draft;
 mod drain;
+mod each;
 mod etcd;
 mod exclusive;
 mod flight;
@@ -58,6 +59,8 @@ pub(crate) use dns::READS as DNS_READS;
 pub use dns::ready_dns_endpoints;
 pub use draft::{Draft, Read};
 pub(crate) use drain::acts_on_nodes;
+pub use each::Survey;
+pub(crate) use each::renamed;
 pub(crate) use longhorn_volumes::replenishment_ends;
 pub use verdict::Verdict;
 pub use workloads::daemon_sets_of;
@@ -198,15 +201,14 @@ impl GateSpec {
     /// becomes a warning that says so.
     #[must_use]
     pub fn ask(&self, input: &GateInput<'_>) -> Option<Finding> {
-        let policy = self.policy(input.settings);
-        if policy == Policy::Off {
-            return None;
+        (self.policy(input.settings) != Policy::Off).then(|| self.weighed(input.settings, (self.check)(input)))
+    }
+
+    fn weighed(&self, settings: &Settings, finding: Finding) -> Finding {
+        if self.policy(settings) == Policy::Warn && finding.stops() {
+            return Finding { status: Status::Warn, ..finding };
         }
-        let finding = (self.check)(input);
-        if policy == Policy::Warn && finding.stops() {
-            return Some(Finding { status: Status::Warn, ..finding });
-        }
-        Some(finding)
+        finding
     }
 }
 

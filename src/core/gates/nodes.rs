@@ -1,5 +1,7 @@
 //! Readings of nodes that several gates share.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
 use super::GateInput;
@@ -35,10 +37,11 @@ pub(super) fn lease_age_seconds(input: &GateInput<'_>, leases: &[&Lease], node: 
 
 /// All nodes but the target and those to be ignored; control-plane nodes are never ignored.
 pub(crate) fn others<'a>(input: &GateInput<'_>, nodes: &[&'a Node]) -> Vec<&'a Node> {
+    let ignored: BTreeSet<&String> = input.settings.limits.ignore_nodes.iter().collect();
     nodes
         .iter()
         .copied()
         .filter(|node| node.metadata.name != input.target)
-        .filter(|node| node.is_control_plane() || !input.settings.limits.ignore_nodes.contains(&node.metadata.name))
+        .filter(|node| !ignored.contains(&node.metadata.name) || node.is_control_plane())
         .collect()
 }

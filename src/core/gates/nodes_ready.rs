@@ -10,7 +10,7 @@
 //! A kubelet always reports `MemoryPressure`, `DiskPressure` and `PIDPressure` (kubelet's nodestatus setters), so a
 //! missing one is unknown. `NetworkUnavailable` is set by a cloud provider or a network plug-in, or by nobody.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
@@ -47,11 +47,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     // Without the leases the draft is unknown, and the conditions are judged all the same.
     let leases = required(&mut draft, SourceId::Leases, &input.facts.leases);
     let Some(all) = all else { return draft.finish("") };
-    // Looked up once a node: a list of thousands is not walked thousands of times.
-    let leases: Option<BTreeMap<&str, &Lease>> = leases.map(|leases| {
-        let of_nodes = leases.into_iter().filter(|lease| lease.metadata.namespace == Lease::NODE_NAMESPACE);
-        of_nodes.map(|lease| (lease.metadata.name.as_str(), lease)).collect()
-    });
+    let leases = leases.map(by_node);
 
     let mut judged = nodes::others(input, &all);
     if input.moment == Moment::Settle {
@@ -73,6 +69,20 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let which = if input.moment == Moment::Settle { "all" } else { "all other" };
     draft.finish(format!("{which} {count} nodes are Ready, with fresh leases, no pressure and their network"))
+}
+
+/// Looked up once a node: a list of thousands is not walked thousands of times.
+fn by_node(leases: Vec<&Lease>) -> BTreeMap<&str, &Lease> {
+    let of_nodes = leases.into_iter().filter(|lease| lease.metadata.namespace == Lease::NODE_NAMESPACE);
+    of_nodes.map(|lease| (lease.metadata.name.as_str(), lease)).collect()
+}
+
+/// The nodes that something is wrong with.
+pub(super) fn unwell<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+    let leases =
+        required(&mut Draft::new(GateId::NodesReady, input), SourceId::Leases, &input.facts.leases).map(by_node);
+    let unwell = input.facts.nodes.good().filter(|node| !problems(input, node, leases.as_ref()).is_empty());
+    unwell.map(|node| node.metadata.name.as_str()).collect()
 }
 
 fn add(input: &GateInput<'_>, draft: &mut Draft<'_>, problem: Problem, tolerated: bool) {

@@ -15,7 +15,7 @@ use jiff::SignedDuration;
 
 use super::reading::installed;
 use super::{Draft, GateInput, GateSpec, HardStop, clocks};
-use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Trigger};
+use crate::api::{Evidence, Finding, GateId, Heals, Moment, Policy, Reason, SourceId, Status, Trigger};
 use crate::config::{Mode, Zone};
 use crate::facts::Maintenance;
 use crate::planted::{self, Bug};
@@ -108,6 +108,10 @@ fn outside(draft: &mut Draft<'_>, closed: &Closed) {
     let since = closed.last.as_ref().map(|last| last.ends_at);
     let evidence = Evidence::new(SETTINGS, "windows", "closed", "open");
     draft.add(Status::Block, Reason::OutsideWindow, message, since, vec![evidence]);
+    match &closed.next {
+        Some(next) => draft.heals(Heals::Yes, Some(next.starts_at)),
+        None => draft.heals(Heals::No, None),
+    }
 }
 
 fn room(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {

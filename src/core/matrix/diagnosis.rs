@@ -135,7 +135,7 @@ const NOT_BY_MAINT: &str = "maint will not do it";
 /// Says what a sweep means.
 #[must_use]
 pub fn diagnose<'a>(cells: &[Seen<'a>], context: &Context<'a>) -> Diagnosis {
-    let view = View { cells, context };
+    let view = View::new(cells, context);
     let mut problems = view.servers_down();
     problems.extend(view.broken());
     problems.extend(view.unhealthy());
@@ -154,9 +154,22 @@ pub fn diagnose<'a>(cells: &[Seen<'a>], context: &Context<'a>) -> Diagnosis {
 struct View<'a, 'c> {
     cells: &'c [Seen<'a>],
     context: &'c Context<'a>,
+    // Taken once, since a large matrix may have thousands of groups.
+    columns: BTreeMap<&'a str, Vec<&'c Seen<'a>>>,
+    green: usize,
+    unknown: usize,
 }
 
-impl<'a> View<'a, '_> {
+impl<'a, 'c> View<'a, 'c> {
+    fn new(cells: &'c [Seen<'a>], context: &'c Context<'a>) -> Self {
+        let mut columns: BTreeMap<&str, Vec<&Seen<'a>>> = BTreeMap::new();
+        for cell in cells {
+            columns.entry(cell.node).or_default().push(cell);
+        }
+        let count = |verdict| cells.iter().filter(|cell| cell.verdict == verdict).count();
+        Self { cells, context, columns, green: count(CellVerdict::Green), unknown: count(CellVerdict::Unknown) }
+    }
+
     fn problem(&self, shape: Shape, reason: Reason, words: (String, String), pairs: &[(&str, &str)]) -> Problem {
         let courses = pairs.iter().map(|(server, node)| self.context.courses.get(&(*server, *node)).copied());
         let flapping = courses.flatten().find(Course::flaps);
@@ -225,25 +238,19 @@ impl<'a> View<'a, '_> {
     fn no_session(&self, group: &Group<'_>) -> bool {
         let tunnel =
             |cell: &Seen<'_>| cell.detail.contains("code 502") || cell.detail.contains("failed to find Session");
-        let mut members = self.cells.iter().filter(|cell| group.cells.contains(&(cell.server, cell.node))).peekable();
-        let reached = |cell: &Seen<'_>| {
-            Some(cell.node) == group.node && matches!(cell.verdict, CellVerdict::Green | CellVerdict::Unhealthy)
-        };
-        members.peek().is_some() && members.all(tunnel) && self.cells.iter().any(reached)
+        let column = || group.node.and_then(|node| self.columns.get(node)).into_iter().flatten().copied();
+        let mut members = column().filter(|cell| group.cells.contains(&(cell.server, cell.node))).peekable();
+        let reached = |cell: &Seen<'_>| matches!(cell.verdict, CellVerdict::Green | CellVerdict::Unhealthy);
+        members.peek().is_some() && members.all(tunnel) && column().any(reached)
     }
 
     /// What the pairs beside a group say, where they all say the same.
     fn others(&self, group: &Group<'_>) -> &'static str {
-        let mut others = self.cells.iter().filter(|cell| !group.cells.contains(&(cell.server, cell.node))).peekable();
-        if others.peek().is_none() || group.pattern == Pattern::Everything {
+        let others = self.cells.len().saturating_sub(group.cells.len());
+        if others == 0 || group.pattern == Pattern::Everything {
             return "";
         }
-        let (mut green, mut unknown) = (true, false);
-        for cell in others {
-            green &= matches!(cell.verdict, CellVerdict::Green | CellVerdict::Unknown);
-            unknown |= cell.verdict == CellVerdict::Unknown;
-        }
-        match (green, unknown || self.context.partial) {
+        match (self.green + self.unknown == others, self.unknown > 0 || self.context.partial) {
             (false, _) => "",
             (true, false) => "every other pair works; ",
             (true, true) => "every other pair that could be asked works; ",

@@ -7,7 +7,7 @@ use super::run::{ActionPod, Run, SOON_SECONDS, Target};
 use super::time::{after, parse_time, stamp};
 use super::{lock, sentinel};
 use crate::api::record::{FindingRecord, OutboxEntry, TimelineEntry};
-use crate::api::{Finding, MessageKind, Outcome, Phase, Status};
+use crate::api::{Evidence, Finding, MessageKind, Outcome, Phase, Status};
 use crate::planted::{self, Bug};
 
 /// Entries kept of a record's lists; what is older is dropped first.
@@ -30,17 +30,34 @@ impl Run<'_> {
         let mut stops: Vec<&Finding> =
             findings.iter().filter(|finding| !matches!(finding.status, Status::Pass | Status::NotApplicable)).collect();
         stops.sort_by_key(|finding| std::cmp::Reverse(finding.status));
-        let fresh: Vec<FindingRecord> = stops.into_iter().take(MAX_FINDINGS).map(record_of).collect();
+        let fresh: Vec<FindingRecord> =
+            stops.into_iter().take(MAX_FINDINGS).map(|finding| self.dated(finding)).collect();
         // Ages in sentences change with every look; only a change of what is found is worth a write.
         let same = fresh.len() == self.status.findings.len()
             && fresh.iter().zip(&self.status.findings).all(|(new, old)| {
                 (&new.gate, &new.status, &new.reason) == (&old.gate, &old.status, &old.reason)
+                    && new.outlook == old.outlook
                     && new.evidence.iter().map(|one| &one.object).eq(old.evidence.iter().map(|one| &one.object))
             });
         if !same {
             self.status.findings = fresh;
         }
         !same
+    }
+
+    /// A finding for the record. What stops, and of which nothing else tells since when, is so since this record first
+    /// said it: that outlives the process.
+    fn dated(&self, finding: &Finding) -> FindingRecord {
+        let mut new = record_of(finding);
+        if new.since.is_none() && finding.stops() {
+            let is_same = |old: &&FindingRecord| {
+                let named = |first: &Evidence| old.evidence.iter().any(|one| one.object == first.object);
+                (&old.gate, &old.reason) == (&new.gate, &new.reason) && finding.evidence.first().is_none_or(named)
+            };
+            let known = self.status.findings.iter().find(is_same).and_then(|old| old.since.clone());
+            new.since = known.or_else(|| Some(stamp(self.input.now)));
+        }
+        new
     }
 
     /// Moves to a phase: its clock starts, its deadline is set, and the timeline says why.

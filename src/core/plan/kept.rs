@@ -3,8 +3,8 @@
 use super::phase_of;
 use super::run::Run;
 use super::time::{parse_time, stamp};
-use crate::api::record::{DnsRecord, EvidenceRecord, FindingRecord};
-use crate::api::{Evidence, Finding, Moment, Status};
+use crate::api::record::{DnsRecord, EvidenceRecord, FindingRecord, OutlookRecord};
+use crate::api::{Evidence, Finding, Moment, Outlook, Status};
 use crate::gates;
 use crate::matrix::CellVerdict;
 
@@ -63,6 +63,12 @@ pub(super) fn record_of(finding: &Finding) -> FindingRecord {
         reason: finding.reason.as_str().to_owned(),
         message: finding.message.clone(),
         since: finding.since.map(stamp),
+        evidence_left_out: i64::try_from(finding.evidence_left_out).ok().filter(|count| *count > 0),
+        outlook: finding.outlook.as_ref().map(|outlook| OutlookRecord {
+            needs: outlook.needs.clone(),
+            heals: outlook.heals.as_str().to_owned(),
+            wait_ends: outlook.wait_ends.map(stamp),
+        }),
         evidence: finding
             .evidence
             .iter()
@@ -77,7 +83,7 @@ pub(super) fn record_of(finding: &Finding) -> FindingRecord {
 }
 
 /// A kept finding, as the gates compare it; one with a word that this version does not know compares with nothing.
-pub(super) fn finding_of(record: &FindingRecord) -> Option<Finding> {
+pub(crate) fn finding_of(record: &FindingRecord) -> Option<Finding> {
     Some(Finding {
         gate: record.gate.parse().ok()?,
         status: record.status.parse().ok()?,
@@ -88,7 +94,11 @@ pub(super) fn finding_of(record: &FindingRecord) -> Option<Finding> {
             .iter()
             .map(|one| Evidence::new(&one.object, &one.field, &one.value, &one.wanted))
             .collect(),
-        evidence_left_out: 0,
+        evidence_left_out: record.evidence_left_out.and_then(|count| count.try_into().ok()).unwrap_or(0),
+        outlook: record.outlook.as_ref().and_then(|kept| {
+            let wait_ends = parse_time(kept.wait_ends.as_ref());
+            Some(Outlook { needs: kept.needs.clone(), heals: kept.heals.parse().ok()?, wait_ends })
+        }),
         observed_at: None,
         since: parse_time(record.since.as_ref()),
     })

@@ -83,6 +83,7 @@ use crate::facts::Facts;
 pub use act::{Act, LockChange, SetLock};
 pub(crate) use annotated::unattended_action;
 pub use annotated::{ANNOTATED_SOURCES, Annotated, annotated, annotated_nodes};
+pub(crate) use kept::finding_of;
 pub use owned::owner_of;
 pub use run::phase_of;
 pub use seat::{OwnSeat, abstains};

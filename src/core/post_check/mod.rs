@@ -231,6 +231,7 @@ fn of_part(part: &Part, asked: &Asked<'_>, input: &GateInput<'_>) -> Line {
 
 fn line(id: &'static str, finding: Finding) -> Line {
     // Without `..`, so that a new field cannot be forgotten.
-    let Finding { gate: _, status, reason, message, evidence, evidence_left_out, observed_at: _, since } = finding;
+    let Finding { gate: _, status, reason, message, evidence, evidence_left_out, observed_at: _, since, outlook: _ } =
+        finding;
     Line { id, status, reason, message, evidence, evidence_left_out, since, until: None }
 }

@@ -22,7 +22,7 @@ use crate::drain::{self, DrainPlan, View};
 use crate::facts::{Facts, Item, Listed, Maintenance, Observation, Source};
 use crate::gates::{self, GateInput, RunContext, Verdict, acts_on_nodes, evaluate, sources_of};
 use crate::plan::unattended_action;
-use crate::state::Since;
+use crate::state::{Since, since_of_wish};
 
 pub use begin::{Begin, Begins};
 pub use clock::BY_THE_CLOCK;
@@ -242,6 +242,9 @@ fn ask(input: &Input<'_>, question: &GateInput<'_>, action: Option<Action>) -> V
         }
     }
     Since::of(input.facts, input.settings).fill(&mut findings);
+    for wish in input.facts.maintenances.good().filter(|wish| wish.node_name == question.target) {
+        since_of_wish(wish, &mut findings);
+    }
     findings
 }
 

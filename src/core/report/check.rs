@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, names};
+use crate::api::{Evidence, Finding, GateId, Moment, Outlook, Reason, SourceId, Status, Strategy, Trigger, names};
 use crate::gates::{GATES, Verdict};
 
 /// What was asked.
@@ -115,6 +115,9 @@ pub struct FindingReport {
     pub since: Option<Timestamp>,
     /// Oldest observation it rests on.
     pub observed_at: Option<Timestamp>,
+    /// What would end it, and whether waiting is enough; none for what is fine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outlook: Option<Outlook>,
     /// The command that explains the reason; none for what is fine.
     pub hint: Option<String>,
 }
@@ -134,7 +137,8 @@ pub struct NotAsked {
 impl From<Finding> for FindingReport {
     fn from(finding: Finding) -> Self {
         // Without `..`, so that a new field cannot be forgotten.
-        let Finding { gate, status, reason, message, evidence, evidence_left_out, observed_at, since } = finding;
+        let Finding { gate, status, reason, message, evidence, evidence_left_out, observed_at, since, outlook } =
+            finding;
         let explained = matches!(status, Status::Block | Status::Unknown | Status::Warn);
         Self {
             id: gate,
@@ -145,6 +149,7 @@ impl From<Finding> for FindingReport {
             evidence_left_out,
             since,
             observed_at,
+            outlook,
             hint: explained.then(|| format!("maint explain {reason}")),
         }
     }

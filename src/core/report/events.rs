@@ -10,6 +10,7 @@
 
 use jiff::Timestamp;
 
+use super::why;
 use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
 use crate::api::{Phase, Reason, Status, names};
 use crate::plan::{parse_time, phase_of, stamp};
@@ -148,12 +149,23 @@ pub fn standing(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp
         reason: finding.reason.clone(),
         action: if finding.status == Status::Block.as_str() { "GateBlocks" } else { "GateIsUnknown" },
         warning: true,
-        note: format!("{} holds up the maintenance of {}: {}", finding.gate, record.spec.node_name, finding.message),
+        note: format!("{} holds up the maintenance of {}: {}", finding.gate, record.spec.node_name, why_not(finding)),
         key: format!("{} {} {}", finding.gate, status.phase, stamp(since)),
         at: since,
         count,
     });
     both(record, status, told.collect())
+}
+
+/// A finding in one line. The evidence comes last, since a long note is cut.
+fn why_not(finding: &FindingRecord) -> String {
+    let since = finding.since.as_ref().map_or_else(String::new, |since| format!(", since {since}"));
+    let mut parts = vec![format!("{}{since}", finding.message)];
+    if let Some(kept) = why::kept(finding) {
+        parts.extend(why::way_out(&kept));
+        parts.extend(why::seen(&kept.evidence, kept.evidence_left_out, 1));
+    }
+    parts.join(" | ")
 }
 
 /// A key of what the leader remembers cannot be read.

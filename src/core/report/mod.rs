@@ -22,6 +22,7 @@ mod table;
 #[cfg(test)]
 mod testing;
 mod text;
+mod why;
 mod window;
 mod windows;
 

@@ -7,11 +7,12 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use super::WindowsReport;
 use super::lock::LockEntryReport;
 use super::paint::{Paint, tame};
 use super::table::table;
-use super::text::since;
+use super::text::{push_folded, since};
+use super::why::{self, Told};
+use super::{FindingReport, WindowsReport};
 use crate::api::record::Maintenance;
 use crate::api::{Document, Halt, Hold, Phase, Proven, Status, is_over, names};
 use crate::config::Settings;
@@ -129,6 +130,8 @@ pub struct RunRow {
     pub deadline: Option<Timestamp>,
     /// One sentence.
     pub message: String,
+    /// What stops it, worst first, as `maint check` tells it.
+    pub why_not: Vec<FindingReport>,
 }
 
 impl StatusReport {
@@ -284,6 +287,7 @@ const fn order(phase: Phase) -> u8 {
 
 fn run(record: &Maintenance, places: &[(&str, usize)]) -> RunRow {
     let status = record.status.as_ref();
+    let findings = status.iter().flat_map(|status| &status.findings).filter_map(why::kept);
     RunRow {
         name: record.metadata.name.clone().unwrap_or_default(),
         node: record.spec.node_name.clone(),
@@ -293,6 +297,7 @@ fn run(record: &Maintenance, places: &[(&str, usize)]) -> RunRow {
         since: parse_time(status.and_then(|status| status.step_started_at.as_ref())),
         deadline: parse_time(status.and_then(|status| status.deadline.as_ref())),
         message: status.map_or_else(|| "no leader has taken it yet".to_owned(), |status| status.message.clone()),
+        why_not: findings.filter(|finding| finding.status >= Status::Unknown).collect(),
     }
 }
 
@@ -320,7 +325,7 @@ pub fn status(report: &StatusReport, paint: Paint) -> String {
     if !report.nodes.is_empty() {
         let _ = write!(text, "\n{}", node_table(&report.nodes));
     }
-    runs(&mut text, report);
+    runs(&mut text, report, paint);
     if !report.unread.is_empty() {
         let _ = writeln!(text, "\ncould not be read");
         for why in &report.unread {
@@ -397,7 +402,7 @@ fn node_table(nodes: &[NodeRow]) -> String {
     table(&rows)
 }
 
-fn runs(text: &mut String, report: &StatusReport) {
+fn runs(text: &mut String, report: &StatusReport, paint: Paint) {
     if report.runs.is_empty() {
         return;
     }
@@ -415,6 +420,9 @@ fn runs(text: &mut String, report: &StatusReport) {
         ]);
     }
     let _ = write!(text, "\n{}", table(&rows));
+    let stopped = report.runs.iter().filter(|run| !run.why_not.is_empty());
+    let stopped: Vec<Told<'_>> = stopped.map(|run| (run.node.as_str(), run.why_not.iter().collect())).collect();
+    push_folded(text, &stopped, |node| format!("{} is held up by", tame(node)), paint, now);
     if let Some(held) = report.runs.iter().find(|run| run.phase == Phase::Held.as_str()) {
         let _ = writeln!(text, "\n  maint show {}", tame(&held.name));
     }

@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Serialize;
 
-use super::kured;
 use super::paint::{Paint, tame};
 use super::table::{length, table};
 use super::text::since;
+use super::{kured, why};
 use crate::api::record::{FindingRecord, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
 use crate::api::{Action, Outcome, Phase, Reason, Status, names};
 use crate::plan::{parse_time, phase_of};
@@ -234,11 +234,16 @@ fn findings(text: &mut String, title: &str, findings: &[FindingRecord], paint: P
     for finding in findings {
         // A word that this version does not know is never fine.
         let mark = paint.mark(finding.status.parse().unwrap_or(Status::Unknown));
-        let sentence = format!("{} ({}): {}", finding.gate, finding.reason, finding.message);
+        let since = finding.since.as_ref().map_or_else(String::new, |since| format!(", since {since}"));
+        let sentence = format!("{} ({}): {}{since}", finding.gate, finding.reason, finding.message);
         let _ = writeln!(text, "  {mark} {}", tame(&sentence));
+        // The whole story names every object.
         for one in &finding.evidence {
             let seen = format!("{}: {} is {}, wanted {}", one.object, one.field, one.value, one.wanted);
             let _ = writeln!(text, "      {}", tame(&seen));
+        }
+        for line in why::kept(finding).iter().flat_map(why::way_out) {
+            let _ = writeln!(text, "      {}", tame(&line));
         }
     }
 }
@@ -437,6 +442,8 @@ mod tests {
                 reason: "KubeletUnreachable".into(),
                 message: "1 of 9".into(),
                 since: None,
+                evidence_left_out: None,
+                outlook: None,
                 evidence: vec![EvidenceRecord {
                     object: "worker1 -> worker2".into(),
                     field: "dial".into(),
@@ -479,6 +486,7 @@ timeline
 findings
   × kubelet-reachability (KubeletUnreachable): 1 of 9
       worker1 -> worker2: dial is 502, wanted whole
+      maint explain KubeletUnreachable
 
 drain
   12 pods planned, 12 evicted, 0 left

@@ -2,18 +2,20 @@
 //!
 //! Columns are aligned by hand and no line is wrapped here: a terminal wraps a long sentence better than we would.
 
+use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
 
 use super::check::{CheckReport, FindingReport, NodeReport, NotAsked};
 use super::paint::{Paint, tame};
-use crate::api::{Evidence, GateId, Status};
+use super::why::{self, Told};
+use crate::api::{GateId, Status};
 use crate::gates::Verdict;
 
 /// Names that a summary line spells out; the rest is counted.
 const NAMES_IN_A_LINE: usize = 5;
-/// Pieces of evidence that text shows a finding; all of them are in the JSON.
+/// Lines of evidence that text shows a finding; more is in the JSON.
 const EVIDENCE_LINES: usize = 5;
 
 /// The text of a check.
@@ -62,16 +64,14 @@ impl View<'_> {
         push(text, &self.summary(nodes));
         self.context(text);
         let common = common(nodes);
-        for node in nodes {
-            let mut own =
-                node.findings.iter().filter(|finding| !is_fine(finding) && !common.contains(finding)).peekable();
-            // A node that is fine of its own is in the summary already.
-            if own.peek().is_some() {
-                push(text, "");
-                push(text, &self.headline(node));
-                self.findings(text, own);
-            }
-        }
+        let is_own = |finding: &&FindingReport| !is_fine(finding) && !common.contains(finding);
+        let mut own: Vec<Told<'_>> =
+            nodes.iter().map(|node| (node.name.as_str(), node.findings.iter().filter(is_own).collect())).collect();
+        // A node that is fine of its own is in the summary already.
+        own.retain(|(_, findings)| !findings.is_empty());
+        let by_name: BTreeMap<&str, &NodeReport> = nodes.iter().map(|node| (node.name.as_str(), node)).collect();
+        let headline = |name: &str| by_name.get(name).map(|node| self.headline(node)).unwrap_or_default();
+        push_folded(text, &own, headline, self.paint, self.report.now);
         push(text, "");
         push(text, "every node");
         for gate in GateId::ALL {
@@ -201,15 +201,33 @@ pub(super) fn push_finding(text: &mut String, finding: &FindingReport, paint: Pa
     if fine {
         return;
     }
-    for evidence in finding.evidence.iter().take(EVIDENCE_LINES) {
-        push(text, &format!("{indent}{}", paint.dim(&seen(evidence))));
+    for line in why::seen(&finding.evidence, finding.evidence_left_out, EVIDENCE_LINES) {
+        push(text, &format!("{indent}{}", paint.dim(&tame(&line))));
     }
-    let left_out = finding.evidence.len().saturating_sub(EVIDENCE_LINES) + finding.evidence_left_out;
-    if left_out > 0 {
-        push(text, &format!("{indent}{}", paint.dim(&format!("and {left_out} more, see -o json"))));
+    for line in why::way_out(finding) {
+        push(text, &format!("{indent}{}", tame(&line)));
     }
-    if let Some(hint) = &finding.hint {
-        push(text, &format!("{indent}{hint}"));
+}
+
+/// The findings of several nodes, worst first; those that differ only by the node are told once, with the count.
+pub(super) fn push_folded(
+    text: &mut String,
+    nodes: &[Told<'_>],
+    headline: impl Fn(&str) -> String,
+    paint: Paint,
+    now: Timestamp,
+) {
+    for same in why::folded(nodes) {
+        let Some(((node, findings), rest)) = same.split_first() else { continue };
+        push(text, "");
+        push(text, &headline(node));
+        for finding in findings {
+            push_finding(text, finding, paint, now);
+        }
+        if !rest.is_empty() {
+            let names = why::some_of(rest.iter().map(|(node, _)| *node), NAMES_IN_A_LINE);
+            push(text, &format!("  the same for {} ({} nodes in all)", tame(&names), same.len()));
+        }
     }
 }
 
@@ -226,17 +244,8 @@ const fn is_fine(finding: &FindingReport) -> bool {
     matches!(finding.status, Status::Pass | Status::NotApplicable)
 }
 
-fn seen(evidence: &Evidence) -> String {
-    let Evidence { object, field, value, wanted } = evidence;
-    tame(&format!("{object}: {field} is {value}, wanted {wanted}"))
-}
-
 fn some_of(names: &[String]) -> String {
-    let shown = names.iter().take(NAMES_IN_A_LINE).cloned().collect::<Vec<_>>().join(", ");
-    match names.len().saturating_sub(NAMES_IN_A_LINE) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
-    }
+    why::some_of(names.iter().map(String::as_str), NAMES_IN_A_LINE)
 }
 
 fn gate_width() -> usize {
@@ -252,7 +261,7 @@ pub(super) fn push(text: &mut String, line: &str) {
 mod tests {
     use super::super::{Clock, Origin, Paint, Question};
     use super::*;
-    use crate::api::{Finding, Moment, Reason, Strategy, Trigger};
+    use crate::api::{Evidence, Finding, Moment, Reason, Strategy, Trigger};
     use crate::report::Glyphs;
 
     fn now() -> Timestamp {
@@ -271,6 +280,7 @@ mod tests {
             message: message.to_owned(),
             evidence,
             evidence_left_out: 0,
+            outlook: None,
             observed_at: Some(now()),
             since: (status == Status::Block).then(|| "2026-11-30T01:23:45Z".parse().expect("a time")),
         }
@@ -355,6 +365,16 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
             check(&report(vec![("a", vec![pass("a is fine"), blocked()]), ("b", vec![pass("b is")])]), Paint::PLAIN);
         assert!(text.contains("every node\n  √ target                holds for each node\n"), "{text}");
         assert!(!text.contains("b is") && !text.contains("a is fine"), "{text}");
+    }
+
+    #[test]
+    fn nodes_that_differ_only_by_name_are_told_once_and_the_worst_first() {
+        let of =
+            |node, status| (node, vec![finding(GateId::Kured, status, Reason::KuredNotGated, &format!("on {node}"))]);
+        let nodes = vec![of("w", Status::Warn), of("b", Status::Block), of("c", Status::Block), of("d", Status::Block)];
+        let text = check(&report(nodes), Paint::PLAIN);
+        assert_eq!(text.matches("KuredNotGated: on ").count(), 2, "{text}");
+        assert!(text.contains("  the same for c, d (3 nodes in all)\n\nw CLEAR"), "{text}");
     }
 
     #[test]

@@ -25,7 +25,7 @@ use crate::facts::Facts;
 
 pub use document::{GreenMatrix, SinceEntry, parse_api_servers};
 pub use look::{GateLook, Look, ServersLook};
-pub use since::Since;
+pub use since::{Since, since_of_wish};
 
 /// The time of the last green matrix is written anew at most this often while nothing else of it changes, in seconds.
 const MATRIX_AGAIN_SECONDS: i64 = 600;

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::{Look, SinceEntry};
 use crate::api::{Finding, Reason, names};
 use crate::config::Settings;
-use crate::facts::Facts;
+use crate::facts::{Facts, Maintenance};
 
 /// Entries kept; of more the oldest stay, since age is what they are for.
 const MAX_ENTRIES: usize = 100;
@@ -115,6 +115,15 @@ impl Since {
             let key = (finding.gate.as_str().to_owned(), finding.reason.as_str().to_owned(), object);
             finding.since = self.0.get(&key).copied();
         }
+    }
+}
+
+/// Fills in since when from a wish of the node that was asked about: its record remembers what is about that node.
+pub fn since_of_wish(wish: &Maintenance, findings: &mut [Finding]) {
+    for finding in findings.iter_mut().filter(|finding| finding.since.is_none()) {
+        let Some(first) = finding.evidence.first() else { continue };
+        let key = (finding.gate.as_str().to_owned(), finding.reason.as_str().to_owned(), first.object.clone());
+        finding.since = wish.waits_since.iter().find(|(known, _)| *known == key).map(|(_, since)| *since);
     }
 }
 

@@ -18,6 +18,9 @@ const MAX_PAGES: usize = 1_000;
 const SOURCE_SECONDS: u64 = 60;
 /// How often a list whose continue token expired is begun again.
 const MAX_RESTARTS: usize = 1;
+/// How often a list is asked for again whose storage is starting, and after how long: the server's own `Retry-After`.
+const MAX_WAITS: usize = 3;
+const WAIT: Duration = Duration::from_secs(1);
 
 /// The node that a reading is about.
 #[derive(Clone, Copy, Default)]
@@ -46,7 +49,7 @@ pub(super) async fn read<S: Source>(
 ) -> Listed<S> {
     let at = clock.now();
     let limit = Duration::from_secs(SOURCE_SECONDS);
-    match clock.timeout(limit, all_namespaces(reader, settings, row)).await {
+    match clock.timeout(limit, all_namespaces(reader, clock, settings, row)).await {
         Ok(Ok(value)) => Observation::Known { value, at },
         Ok(Err(failure)) => failure.observation(at),
         Err(late) => {
@@ -71,7 +74,7 @@ pub(super) async fn read_selected<S: Source>(
         let mut items = Vec::new();
         for (index, (namespace, labels)) in selected.iter().enumerate() {
             let selectors = Selectors { labels: (!labels.is_empty()).then_some(labels), fields: None };
-            let read = one_namespace(reader, spec, Some(namespace), selectors, &mut items).await;
+            let read = one_namespace(reader, clock, spec, Some(namespace), selectors, &mut items).await;
             read.map_err(|(error, pages)| Failure {
                 error,
                 place: format!("listing {} in {namespace}", spec.resource),
@@ -148,6 +151,7 @@ fn namespaces<'a>(spec: &SourceSpec, settings: &'a Settings) -> Vec<Option<&'a s
 
 async fn all_namespaces<S: Source>(
     reader: &impl Reader,
+    clock: &Clock,
     settings: &Settings,
     row: Row<'_>,
 ) -> Result<Vec<Item<S>>, Failure> {
@@ -170,7 +174,7 @@ async fn all_namespaces<S: Source>(
             Some(namespace) => format!("listing {} in {namespace}", spec.resource),
         };
         let selectors = Selectors { labels: None, fields: selector.as_deref() };
-        one_namespace(reader, spec, namespace, selectors, &mut items).await.map_err(|(error, pages)| {
+        one_namespace(reader, clock, spec, namespace, selectors, &mut items).await.map_err(|(error, pages)| {
             Failure {
                 error,
                 place,
@@ -185,6 +189,7 @@ async fn all_namespaces<S: Source>(
 /// Appends the objects of one namespace. The error comes with the number of pages that were read before.
 async fn one_namespace<S: Source>(
     reader: &impl Reader,
+    clock: &Clock,
     spec: &SourceSpec,
     namespace: Option<&str>,
     selectors: Selectors<'_>,
@@ -193,6 +198,7 @@ async fn one_namespace<S: Source>(
     let first = items.len();
     let mut token: Option<String> = None;
     let mut restarts = 0;
+    let mut waits = 0;
     let mut pages = 0;
     loop {
         let continue_token = token.as_deref();
@@ -206,6 +212,11 @@ async fn one_namespace<S: Source>(
                 restarts += 1;
                 token = None;
                 items.truncate(first);
+                continue;
+            }
+            Err(ReadError::Starting(_)) if waits < MAX_WAITS => {
+                waits += 1;
+                clock.sleep(WAIT).await;
                 continue;
             }
             Err(error) => return Err((error, pages)),

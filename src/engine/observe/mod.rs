@@ -1,6 +1,6 @@
 //! Reads the cluster into facts: lists page by page, API servers at their own addresses, the matrix.
 //!
-//! One failing source never stops the others, nothing is retried here, and every fact carries the instant before its
+//! One failing source never stops the others, no failure is retried here, and every fact carries the instant before its
 //! first request, so that no answer looks fresher than it is.
 
 mod agents;

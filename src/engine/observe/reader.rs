@@ -98,12 +98,13 @@ fn escape(text: &str) -> String {
 }
 
 #[derive(Deserialize)]
-struct ListDocument {
+struct ListDocument<'a> {
     kind: String,
     #[serde(default)]
     metadata: ListMetadata,
     /// `null` is how Go writes an empty list; a missing key is no list.
-    items: Option<Vec<Box<RawValue>>>,
+    #[serde(borrow)]
+    items: Option<Vec<&'a RawValue>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -138,6 +139,7 @@ fn page<S: Source>(request: &PageRequest<'_>, status: u16, body: &[u8]) -> Resul
         401 | 403 => ReadError::Forbidden(text),
         404 if is_absent(request.spec, object.as_ref(), body) => ReadError::Absent,
         410 => ReadError::Expired(text),
+        429 if text.contains("storage is (re)initializing") => ReadError::Starting(text),
         _ => ReadError::Server(text),
     })
 }
@@ -158,7 +160,7 @@ fn is_absent(spec: &SourceSpec, object: Option<&Status>, body: &[u8]) -> bool {
 
 fn list<S: Source>(request: &PageRequest<'_>, body: &[u8]) -> Result<Page<S>, ReadError> {
     let no_list = |why: String| ReadError::Server(format!("HTTP 200, but {why}: {}", shown(body)));
-    let document: ListDocument =
+    let document: ListDocument<'_> =
         serde_json::from_slice(body).map_err(|error| no_list(format!("no list ({})", one_line(&error.to_string()))))?;
     let wanted = format!("{}List", request.spec.kind);
     if document.kind != wanted {

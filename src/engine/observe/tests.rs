@@ -147,6 +147,16 @@ async fn an_expired_list_is_begun_again_once() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn storage_that_starts_is_waited_for_but_not_for_ever() {
+    let starting = || fail(ReadError::Starting("starting".to_owned()));
+    let answers = [starting(), starting(), page(&[node("a", None)], None)];
+    assert_eq!(names(&nodes_of(Script::default().with("nodes -", answers)).await.0), ["a"]);
+
+    let (nodes, script) = nodes_of(Script::default().with("nodes -", [starting()])).await;
+    assert_eq!((failed(&nodes), script.asked("nodes")), ((FailureKind::Server, "listing nodes: starting"), 4));
+}
+
+#[tokio::test(start_paused = true)]
 async fn failures_keep_their_kind() {
     let forbidden = || ReadError::Forbidden("HTTP 403: no".to_owned());
     let rows = [

@@ -33,6 +33,9 @@ pub enum Garble {
     Error,
     /// The right list, and in its first object a field of the wrong type.
     OddObject(&'static str),
+    /// The first is 429 "storage is (re)initializing". It is asked for without its `limit`, with which a server reads
+    /// past a cache that is not ready; where somebody else has woken the cache already, the answer is played.
+    Starting,
 }
 
 type Body = UnsyncBoxBody<Bytes, std::io::Error>;
@@ -50,6 +53,7 @@ struct Shared {
     resource: &'static str,
     how: Garble,
     spoiled: AtomicU64,
+    refused: AtomicU64,
 }
 
 impl Garbler {
@@ -57,7 +61,7 @@ impl Garbler {
     /// the identity of `admin` as ever.
     pub async fn start(cluster: &Cluster, resource: &'static str, how: Garble) -> Result<Self> {
         let client = cluster.admin(1, "garbler").await?;
-        let shared = Arc::new(Shared { client, resource, how, spoiled: AtomicU64::new(0) });
+        let shared = Arc::new(Shared { client, resource, how, spoiled: AtomicU64::new(0), refused: AtomicU64::new(0) });
         let listener = TcpListener::bind("127.0.0.1:0").await?;
         let port = listener.local_addr()?.port();
         let kubeconfig = write_kubeconfig(&cluster.kubeconfig_path(), port)?;
@@ -68,6 +72,11 @@ impl Garbler {
     /// The kubeconfig whose current context leads here.
     pub fn kubeconfig(&self) -> &Path {
         &self.kubeconfig
+    }
+
+    /// How often the API server itself said that its storage is starting.
+    pub fn refused(&self) -> u64 {
+        self.shared.refused.load(Ordering::Relaxed)
     }
 
     /// How many answers were spoiled.
@@ -108,11 +117,20 @@ async fn connection(stream: TcpStream, shared: Arc<Shared>) {
 }
 
 impl Shared {
+    async fn starting(&self, request: &Request<Incoming>) -> Response<Body> {
+        let real = self.client.call(request.method().clone(), request.uri().path(), &[], None).await;
+        let real = real.ok().filter(|answer| answer.status == 429);
+        self.refused.fetch_add(u64::from(real.is_some()), Ordering::Relaxed);
+        let played =
+            r#"{"kind":"Status","message":"storage is (re)initializing","reason":"TooManyRequests","code":429}"#;
+        response(429, "application/json", real.as_ref().map_or(played, |answer| &answer.body))
+    }
+
     async fn answer(&self, request: &Request<Incoming>) -> Response<Body> {
         let path = request.uri().path_and_query().map_or("/", http::uri::PathAndQuery::as_str);
         let spoiled = request.uri().path().rsplit('/').next() == Some(self.resource);
         if spoiled {
-            self.spoiled.fetch_add(1, Ordering::Relaxed);
+            let before = self.spoiled.fetch_add(1, Ordering::Relaxed);
             match self.how {
                 Garble::Hang => return std::future::pending().await,
                 Garble::Html => return response(200, "text/html", "<html><body>Please log in</body></html>"),
@@ -123,7 +141,8 @@ impl Shared {
                     let status = r#"{"kind":"Status","apiVersion":"v1","status":"Failure","message":"etcdserver: no leader","code":500}"#;
                     return response(500, "application/json", status);
                 }
-                Garble::Cut | Garble::OddObject(_) => {}
+                Garble::Starting if before == 0 => return self.starting(request).await,
+                Garble::Cut | Garble::OddObject(_) | Garble::Starting => {}
             }
         }
         let answer = match self.client.call(request.method().clone(), path, &[], None).await {

@@ -209,7 +209,7 @@ async fn put(client: &Client, path: &str, object: &mut Value, old: &Value) -> Re
     if answer.status.is_success() { answer.json() } else { bail!("PUT {path}: {} {}", answer.status, answer.message()) }
 }
 
-fn crd(plural: &str, kind: &str) -> Value {
+pub fn crd(plural: &str, kind: &str) -> Value {
     json!({
         "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
         "metadata": { "name": format!("{plural}.longhorn.io") },

@@ -1,6 +1,6 @@
 //! What Longhorn runs on: its nodes with their disks, its instance managers, and who attached what where.
 
-use super::{Condition, Fields, Malformed, Metadata, Source, SourceSpec, spec, text};
+use super::{Condition, Fields, Identity, Malformed, Source, SourceSpec, conditions, spec, text};
 use crate::api::SourceId;
 use crate::facts::TriState;
 
@@ -8,14 +8,14 @@ use crate::facts::TriState;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
     /// Name, deletion.
-    pub metadata: Metadata,
+    pub metadata: Identity,
     /// `spec.allowScheduling`: new replicas may be placed on it.
     pub allow_scheduling: bool,
     /// `spec.evictionRequested`: its replicas are to be moved elsewhere.
     pub eviction_requested: bool,
     /// `status.autoEvicting` (1.6): Longhorn moves its replicas away because of the drain policy; absent means false.
     pub auto_evicting: bool,
-    /// `status.conditions`: Ready, Schedulable and others.
+    /// Of `status.conditions` Ready and Schedulable.
     pub conditions: Vec<Condition>,
     /// `spec.disks` with `status.diskStatus`, by name.
     pub disks: Vec<Disk>,
@@ -75,7 +75,7 @@ impl Source for Node {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (spec, status) = (root.object("spec")?, root.object("status")?);
         let reported = status.members("diskStatus")?;
-        let mut disks = Vec::new();
+        let mut disks = Vec::with_capacity(reported.len());
         for (name, disk) in spec.members("disks")? {
             let report = reported.iter().find(|(reported, _)| *reported == name).map(|(_, report)| report);
             disks.push(Disk {
@@ -87,11 +87,11 @@ impl Source for Node {
             });
         }
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Identity::of(root)?,
             allow_scheduling: spec.bool("allowScheduling")?,
             eviction_requested: spec.bool("evictionRequested")?,
             auto_evicting: status.optional_bool("autoEvicting")?.unwrap_or(false),
-            conditions: Condition::list(&status)?,
+            conditions: conditions(&status, &["Ready", "Schedulable"])?,
             disks,
         })
     }
@@ -101,7 +101,7 @@ impl Source for Node {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstanceManager {
     /// Name (its pod's and its budget's too), deletion.
-    pub metadata: Metadata,
+    pub metadata: Identity,
     /// `spec.nodeID`
     pub node: String,
     /// `spec.type`: aio; engine or replica before 1.5.
@@ -137,7 +137,7 @@ impl Source for InstanceManager {
         engines.sort();
         engines.dedup();
         Ok(Self {
-            metadata: Metadata::of(root)?,
+            metadata: Identity::of(root)?,
             node: spec.str("nodeID")?.to_owned(),
             kind,
             data_engine: text(&spec, "dataEngine")?,
@@ -153,7 +153,7 @@ impl Source for InstanceManager {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attachment {
     /// Name, deletion.
-    pub metadata: Metadata,
+    pub metadata: Identity,
     /// `spec.volume`
     pub volume: String,
     /// `spec.attachmentTickets`
@@ -174,10 +174,11 @@ impl Source for Attachment {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let spec = root.object("spec")?;
-        let mut tickets = Vec::new();
-        for (_, ticket) in spec.members("attachmentTickets")? {
+        let members = spec.members("attachmentTickets")?;
+        let mut tickets = Vec::with_capacity(members.len());
+        for (_, ticket) in members {
             tickets.push(Ticket { kind: ticket.str("type")?.to_owned(), node: ticket.str("nodeID")?.to_owned() });
         }
-        Ok(Self { metadata: Metadata::of(root)?, volume: spec.str("volume")?.to_owned(), tickets })
+        Ok(Self { metadata: Identity::of(root)?, volume: spec.str("volume")?.to_owned(), tickets })
     }
 }

@@ -6,9 +6,9 @@ use super::super::storage::required;
 use super::super::{Draft, GateInput};
 use super::{Job, add, optional};
 use crate::api::{Evidence, Moment, Reason, SourceId};
-use crate::facts::Metadata;
 use crate::facts::backup::Progress;
 use crate::facts::longhorn::Volume;
+use crate::facts::{Facts, Metadata};
 
 /// States in which nothing happens any more.
 const OVER: &[&str] = &["Completed", "Error", "Deleting"];
@@ -25,7 +25,7 @@ const WORK: &[(&str, &str)] = &[
     ("bim-ds-controller", "makes a backing image of"),
 ];
 
-/// The volumes by name with the nodes of their replicas.
+/// The volumes that something is at work on, by name, with the nodes of their replicas.
 struct Places<'a> {
     volumes: BTreeMap<&'a str, &'a Volume>,
     replicas: BTreeMap<&'a str, BTreeSet<&'a str>>,
@@ -39,13 +39,18 @@ pub(super) fn judge<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
     let Some(volumes) = optional(draft, SourceId::LonghornVolumes, &facts.longhorn_volumes) else { return false };
     let because = "Longhorn is installed";
     let complete = facts.longhorn_volumes.known().is_some_and(|all| all.len() == volumes.len());
+    let busy = volumes_at_work(facts);
     let mut places = Places {
-        volumes: volumes.into_iter().map(|volume| (volume.metadata.name.as_str(), volume)).collect(),
+        volumes: volumes
+            .into_iter()
+            .map(|volume| (volume.metadata.name.as_str(), volume))
+            .filter(|(name, _)| busy.contains(name))
+            .collect(),
         replicas: BTreeMap::new(),
         complete,
     };
     if let Some(replicas) = required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because) {
-        for replica in replicas.items {
+        for replica in replicas.items.into_iter().filter(|replica| busy.contains(replica.volume.as_str())) {
             places.replicas.entry(&replica.volume).or_default().insert(&replica.node);
         }
     }
@@ -70,6 +75,24 @@ pub(super) fn judge<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
         }
     }
     true
+}
+
+/// The volumes that are being backed up or purged.
+fn volumes_at_work(facts: &Facts) -> BTreeSet<&str> {
+    let engines = facts.longhorn_engines.good().filter(|one| !one.backing_up.is_empty() || !one.purging.is_empty());
+    let backups = facts.longhorn_backups.good().filter(|one| !OVER.contains(&one.progress.phase.as_str()));
+    engines.map(|engine| engine.volume.as_str()).chain(backups.map(|backup| backup.subject.as_str())).collect()
+}
+
+/// The nodes of those volumes, and of tickets that are work.
+pub(super) fn nodes_at_work(facts: &Facts) -> Vec<&str> {
+    let busy = volumes_at_work(facts);
+    let volumes = facts.longhorn_volumes.good().filter(|volume| busy.contains(volume.metadata.name.as_str()));
+    let replicas = facts.longhorn_replicas.good().filter(|replica| busy.contains(replica.volume.as_str()));
+    let tickets = facts.longhorn_attachments.good().flat_map(|attachment| &attachment.tickets);
+    let tickets = tickets.filter(|ticket| WORK.iter().any(|(kind, _)| *kind == ticket.kind));
+    let nodes = volumes.map(|volume| &volume.current_node).chain(replicas.map(|replica| &replica.node));
+    nodes.chain(tickets.map(|ticket| &ticket.node)).map(String::as_str).collect()
 }
 
 fn tell(draft: &mut Draft<'_>, kind: &str, metadata: &Metadata, progress: &Progress, about: String, reason: Reason) {

@@ -32,6 +32,8 @@ mod longhorn;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
 use super::reading::required;
@@ -78,6 +80,16 @@ fn check(input: &GateInput<'_>) -> Finding {
         return draft.not_applicable(Reason::NotInstalled, message);
     }
     draft.finish(format!("no backup or restore runs on what {target} holds"))
+}
+
+/// The nodes that may get another answer than the rest at the start: those that hold something of work in progress.
+pub(super) fn standing_out<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
+    let facts = input.facts;
+    let moves =
+        |pod: &&Pod| !pod.is_finished() && MOVERS.iter().any(|(key, ..)| pod.metadata.labels.contains_key(*key));
+    let backed_up = facts.cnpg_backups.good().any(|backup| !CNPG_OVER.contains(&backup.progress.phase.as_str()));
+    let pods = facts.target_pods.good().filter(moves).chain(facts.cnpg_pods.good().filter(|_| backed_up));
+    pods.filter_map(|pod| pod.node_name.as_deref()).chain(longhorn::nodes_at_work(facts)).collect()
 }
 
 /// The objects of a kind that may not be installed; none where it is not, or where this input cannot tell.

@@ -477,6 +477,7 @@ fn waived(server: &str, node: &str) -> Finding {
             "green",
         )],
         evidence_left_out: 0,
+        outlook: None,
         observed_at: None,
         since: None,
     }

@@ -478,6 +478,7 @@ fn nothing_of_the_run_is_left_in_the_lock() {
         message: String::new(),
         evidence: vec![evidence],
         evidence_left_out: 0,
+        outlook: None,
         observed_at: None,
         since: None,
     };

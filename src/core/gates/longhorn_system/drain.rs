@@ -4,21 +4,23 @@
 //! `node-drain-policy` is content with the replicas there (longhorn-manager, `canDeleteInstanceManagerPDB`).
 
 use super::super::longhorn_settings::{DrainPolicy, Setting};
-use super::system::{Problem, System};
+use super::system::{Part, Problem, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
 use crate::facts::longhorn::{Node, Replica, Volume};
 
 /// The type of a ticket that a person or a script made through Longhorn's API or page.
 const BY_HAND: &str = "longhorn-api";
 
-pub(super) fn judge(system: &System<'_>, problems: &mut Vec<Problem>) {
+pub(super) fn judge(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Problem>) {
     let drains = system.input.moment == Moment::Start && system.input.strategy == Strategy::Drain;
     if drains {
-        problems.extend(attached_by_hand(system));
+        problems.extend(attached_by_hand(system, part));
     }
     let here = |replica: &&&Replica| system.is_target(&replica.node);
-    let held: Vec<(&Volume, &Replica, &[&Replica])> = system
-        .volumes()
+    let held: Vec<(&Volume, &Replica, &[&Replica])> = part
+        .volumes
+        .iter()
+        .map(|volume| (*volume, system.replicas_of(volume)))
         .filter(|(volume, _)| volume.metadata.deletion_timestamp.is_none())
         .filter_map(|(volume, replicas)| Some((volume, *replicas.iter().find(here)?, replicas)))
         // Never used, it holds nothing (longhorn#2673); an erasure-coded volume is not judged by replicas.
@@ -49,7 +51,7 @@ pub(super) fn judge(system: &System<'_>, problems: &mut Vec<Problem>) {
 }
 
 /// A volume that a person attached stays where it is (harvester#6264), but where Longhorn is told to let go of it.
-fn attached_by_hand(system: &System<'_>) -> Vec<Problem> {
+fn attached_by_hand(system: &System<'_>, part: &Part<'_>) -> Vec<Problem> {
     let setting = "detach-manually-attached-volumes-when-cordoned";
     let says = system.settings.get(setting, "v1");
     if says == Setting::Is("true".to_owned()) {
@@ -69,7 +71,7 @@ fn attached_by_hand(system: &System<'_>) -> Vec<Problem> {
         let evidence = Evidence::new(object, "spec.attachmentTickets", BY_HAND, "csi-attacher, or another node");
         Problem::new(Status::Block, Reason::LonghornManuallyAttached, message, evidence)
     };
-    system.attachments.iter().filter(here).map(|one| problem(&one.volume)).collect()
+    part.attachments.iter().filter(here).map(|one| problem(&one.volume)).collect()
 }
 
 fn is_good(replica: &Replica) -> bool {
@@ -79,9 +81,9 @@ fn is_good(replica: &Replica) -> bool {
 /// Whether Longhorn counts this copy: on a schedulable node, with an instance manager that runs and has its budget.
 fn is_counted(system: &System<'_>, replica: &Replica) -> bool {
     let manager = |one: &&&crate::facts::longhorn::InstanceManager| {
-        one.node == replica.node && one.kind != "engine" && one.state == "running" && system.is_protected(one)
+        one.kind != "engine" && one.state == "running" && system.is_protected(one)
     };
-    system.nodes.is_schedulable(&replica.node) && system.managers.items.iter().any(|one| manager(&one))
+    system.nodes.is_schedulable(&replica.node) && system.managers_on(&replica.node).iter().any(|one| manager(&one))
 }
 
 /// The good copies of a volume that are not on the target.

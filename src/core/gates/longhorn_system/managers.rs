@@ -1,17 +1,17 @@
 //! Instance managers: running where they must, and none that keeps its budget for ever.
 
 use super::super::longhorn_settings::Setting;
-use super::system::{Problem, System};
+use super::system::{Part, Problem, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
 use crate::facts::longhorn::InstanceManager;
 
-pub(super) fn judge(system: &System<'_>, problems: &mut Vec<Problem>) {
-    for manager in &system.managers.items {
+pub(super) fn judge(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Problem>) {
+    for manager in &part.managers {
         problems.extend(of_gone_node(system, manager));
         problems.extend(not_running(system, manager));
         problems.extend(lists_foreign_engine(system, manager));
     }
-    for name in system.members.keys() {
+    for name in &part.nodes {
         problems.extend(none_runs(system, name));
     }
 }
@@ -50,10 +50,9 @@ fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem
     if manager.state == "running" || !is_asked(system, node) || system.nodes.is_gone(node) {
         return None;
     }
-    let sibling = |other: &&&InstanceManager| {
-        other.node == *node && runs(other) && engine(other) == engine(manager) && other.kind == manager.kind
-    };
-    if !manager.has_instances && system.managers.items.iter().any(|other| sibling(&other)) {
+    let sibling =
+        |other: &&&InstanceManager| runs(other) && engine(other) == engine(manager) && other.kind == manager.kind;
+    if !manager.has_instances && system.managers_on(node).iter().any(|other| sibling(&other)) {
         return None;
     }
     let (name, state) = (&manager.metadata.name, &manager.state);
@@ -64,12 +63,12 @@ fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem
 
 /// Every Ready node has one, but where data engine v1 is off and v2 is kept away from the node.
 fn none_runs(system: &System<'_>, node: &str) -> Option<Problem> {
-    let here = || system.managers.items.iter().filter(|manager| manager.node == node);
+    let here = || system.managers_on(node).iter();
     let ready = system.members.get(node).is_some_and(|member| member.is("Ready"));
     if !is_asked(system, node) || !ready || !system.managers.complete || here().any(|manager| runs(manager)) {
         return None;
     }
-    let empty = !system.replicas().any(|replica| replica.node == node);
+    let empty = system.replicas_on(node).is_empty();
     if here().any(|manager| manager.state != "running")
         || (empty && system.settings.get("v1-data-engine", "v1") == Setting::Is("false".to_owned()))
     {

@@ -1,18 +1,16 @@
 //! Longhorn's nodes and their disks.
 
-use std::collections::BTreeMap;
-
-use super::system::{Problem, System, not_true};
+use super::system::{Part, Problem, System, not_true};
 use crate::api::{Evidence, Moment, Reason, Status};
 use crate::facts::longhorn::{Disk, Node};
 
-pub(super) fn judge(system: &System<'_>, problems: &mut Vec<Problem>) {
-    for (name, member) in &system.members {
+pub(super) fn judge(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Problem>) {
+    for (name, member) in part.nodes.iter().filter_map(|name| system.members.get_key_value(name)) {
         if system.is_asked(name) && member.metadata.deletion_timestamp.is_none() {
             one(system, member, problems);
         }
     }
-    missing(system, problems);
+    missing(system, part, problems);
 }
 
 fn one(system: &System<'_>, member: &Node, problems: &mut Vec<Problem>) {
@@ -53,14 +51,11 @@ fn not_ready(system: &System<'_>, member: &Node) -> Option<Problem> {
 }
 
 /// What holds data and is no node of Longhorn: nobody there could lift a budget or take a replica back.
-fn missing(system: &System<'_>, problems: &mut Vec<Problem>) {
-    let mut holders: BTreeMap<&str, &str> = BTreeMap::new();
-    let managers = system.managers.items.iter().map(|manager| (manager.node.as_str(), manager.metadata.name.as_str()));
-    let replicas = system.replicas().map(|replica| (replica.node.as_str(), replica.metadata.name.as_str()));
-    for (node, holder) in managers.chain(replicas) {
-        holders.entry(node).or_insert(holder);
-    }
-    for (node, holder) in holders {
+fn missing(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Problem>) {
+    for node in &part.nodes {
+        let manager = system.managers_on(node).first().map(|manager| &manager.metadata.name);
+        let replica = system.replicas_on(node).first().map(|replica| &replica.metadata.name);
+        let Some(holder) = manager.or(replica) else { continue };
         // What is left of a node that is gone is told by its replicas and instance managers.
         let told = node.is_empty() || system.has_member(node) || system.nodes.is_gone(node);
         if told || !system.is_asked(node) {
@@ -120,7 +115,7 @@ fn judge_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem
 /// Replicas that are to leave a node or a disk. A wish that has been granted, with nothing left there, moves nothing.
 fn evicting(system: &System<'_>, member: &Node) -> Option<Problem> {
     let name = &member.metadata.name;
-    let here = || system.replicas().filter(|replica| replica.node == *name);
+    let here = || system.replicas_on(name).iter();
     let from_disk = |disk: &&Disk| {
         // A disk without a report may hold any of them.
         disk.eviction_requested && here().any(|replica| disk.uuid.is_empty() || replica.disk == disk.uuid)

@@ -38,9 +38,10 @@ mod system;
 #[cfg(test)]
 mod tests;
 
+use super::each::{Concerns, Spread};
 use super::{Draft, GateInput, GateSpec, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
-use system::{Problem, System};
+use system::{Part, Problem, System};
 
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -94,10 +95,45 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     };
     let count = members.len();
-    let mut problems = Vec::new();
-    if let Some(system) = System::read(&mut draft, input, members) {
-        judge(&system, &mut problems);
-    }
+    let problems = System::read(&mut draft, input, members).map(|system| judge(&system, &system.whole()));
+    conclude(draft, input, problems.unwrap_or_default(), count)
+}
+
+/// The answers for many nodes at the start; none where the nodes are not known. What is fine for nobody in particular
+/// can only stop the nodes that it is on.
+pub(super) fn check_each<'a>(nobody: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
+    let mut draft = Draft::new(GateId::LonghornSystem, nobody);
+    let Read::Known(members) = draft.read(SourceId::LonghornNodes, &nobody.facts.longhorn_nodes) else { return None };
+    let count = members.len();
+    let mut system = System::read(&mut draft, nobody, members)?;
+    let (whole, none) = (system.whole(), Part::default);
+    let wrong = |part: Part<'a>| !judge(&system, &part).is_empty();
+    let nodes = Spread::new(whole.nodes, |node| Concerns::of(wrong(Part { nodes: vec![node], ..none() }), [node]));
+    let managers = Spread::new(whole.managers, |one| {
+        Concerns::of(wrong(Part { managers: vec![one], ..none() }), [one.node.as_str()])
+    });
+    let volumes = Spread::new(whole.volumes, |one| {
+        let nodes = system.replicas_of(one).iter().map(|replica| replica.node.as_str());
+        Concerns::of(wrong(Part { volumes: vec![one], ..none() }), nodes.chain([one.current_node.as_str()]))
+    });
+    let attachments = Spread::new(whole.attachments, |one| {
+        Concerns::Nodes(one.tickets.iter().map(|ticket| ticket.node.as_str()).collect())
+    });
+    let answer = |input: &'a GateInput<'a>| {
+        system.input = input;
+        let node = input.target;
+        let part = Part {
+            nodes: nodes.of(node),
+            managers: managers.of(node),
+            volumes: volumes.of(node),
+            attachments: attachments.of(node),
+        };
+        conclude(draft.clone(), input, judge(&system, &part), count)
+    };
+    Some(inputs.iter().map(answer).collect())
+}
+
+fn conclude(mut draft: Draft<'_>, input: &GateInput<'_>, mut problems: Vec<Problem>, count: usize) -> Finding {
     problems.sort_by_key(|problem| REASONS.iter().position(|reason| *reason == problem.reason));
     for problem in problems {
         add(&mut draft, input, problem);
@@ -105,17 +141,18 @@ fn check(input: &GateInput<'_>) -> Finding {
     draft.finish(pass(input, count))
 }
 
-fn judge(system: &System<'_>, problems: &mut Vec<Problem>) {
-    members::judge(system, problems);
+fn judge(system: &System<'_>, part: &Part<'_>) -> Vec<Problem> {
+    let mut problems = Vec::new();
+    members::judge(system, part, &mut problems);
     let moment = system.input.moment;
-    if moment == Moment::Verify {
-        return;
+    if moment != Moment::Verify {
+        managers::judge(system, part, &mut problems);
+        shares::judge(system, part, &mut problems);
     }
-    managers::judge(system, problems);
-    shares::judge(system, problems);
     if moment == Moment::Start {
-        drain::judge(system, problems);
+        drain::judge(system, part, &mut problems);
     }
+    problems
 }
 
 /// At verify and settle what was so at the start holds nobody.

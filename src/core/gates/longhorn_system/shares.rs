@@ -1,11 +1,11 @@
 //! Shared volumes (RWX): their share manager is a pod without a budget, and serves over NFS.
 
-use super::system::{Problem, System};
+use super::system::{Part, Problem, System};
 use crate::api::{Evidence, Moment, Reason, Status};
 use crate::facts::longhorn::Volume;
 
-pub(super) fn judge(system: &System<'_>, problems: &mut Vec<Problem>) {
-    for (volume, _) in system.volumes() {
+pub(super) fn judge(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Problem>) {
+    for volume in &part.volumes {
         let attached = volume.state == "attached" && volume.metadata.deletion_timestamp.is_none();
         if !attached {
             continue;
@@ -30,7 +30,7 @@ fn evidence(volume: &Volume, field: &str, value: &str, wanted: &str) -> Evidence
 /// Clients hang or go read-only without it (longhorn#9022). One that nobody asked for is stopped.
 fn not_running(system: &System<'_>, volume: &Volume) -> Option<Problem> {
     let wanted = || {
-        let of = system.attachments.iter().filter(|one| one.volume == volume.metadata.name);
+        let of = system.attachments_of(volume).iter();
         let serves = |kind: &str| matches!(kind, "share-manager-controller" | "csi-attacher");
         of.flat_map(|one| &one.tickets).any(|ticket| serves(&ticket.kind))
     };

@@ -30,6 +30,37 @@ impl Problem {
     }
 }
 
+/// What is judged: all of Longhorn, or what concerns one node. Look-ups go to the [`System`] either way.
+#[derive(Default)]
+pub(super) struct Part<'a> {
+    /// Names of Longhorn's nodes and of those that hold something of it.
+    pub nodes: Vec<&'a str>,
+    pub managers: Vec<&'a InstanceManager>,
+    pub volumes: Vec<&'a Volume>,
+    pub attachments: Vec<&'a Attachment>,
+}
+
+/// Objects by a name that they share.
+struct Groups<'a, T>(BTreeMap<&'a str, Vec<&'a T>>);
+
+impl<'a, T> Groups<'a, T> {
+    const fn none() -> Self {
+        Self(BTreeMap::new())
+    }
+
+    fn by(items: impl Iterator<Item = &'a T>, name: fn(&T) -> &str) -> Self {
+        let mut groups = Self::none();
+        for item in items {
+            groups.0.entry(name(item)).or_default().push(item);
+        }
+        groups
+    }
+
+    fn of(&self, name: &str) -> &[&'a T] {
+        self.0.get(name).map_or(&[], Vec::as_slice)
+    }
+}
+
 /// All that the gate reads. A list that could not be read is empty and incomplete here; the draft holds the unknown.
 pub(super) struct System<'a> {
     pub input: &'a GateInput<'a>,
@@ -38,9 +69,12 @@ pub(super) struct System<'a> {
     pub members: BTreeMap<&'a str, &'a Node>,
     pub managers: List<'a, InstanceManager>,
     pub settings: LonghornSettings<'a>,
-    pub attachments: Vec<&'a Attachment>,
+    /// By volume, like `replicas`.
+    attachments: Groups<'a, Attachment>,
     volumes: BTreeMap<&'a str, &'a Volume>,
-    replicas: BTreeMap<&'a str, Vec<&'a Replica>>,
+    replicas: Groups<'a, Replica>,
+    replicas_by_node: Groups<'a, Replica>,
+    managers_by_node: Groups<'a, InstanceManager>,
     engines: BTreeMap<&'a str, &'a Engine>,
     /// Whether `engines` and `volumes` are all that there are.
     pub engines_are_all: bool,
@@ -67,9 +101,11 @@ impl<'a> System<'a> {
             members: members.into_iter().map(|member| (member.metadata.name.as_str(), member)).collect(),
             managers: nothing(None),
             settings: if verify { LonghornSettings::unread() } else { LonghornSettings::read(draft, input) },
-            attachments: Vec::new(),
+            attachments: Groups::none(),
             volumes: BTreeMap::new(),
-            replicas: BTreeMap::new(),
+            replicas: Groups::none(),
+            replicas_by_node: Groups::none(),
+            managers_by_node: Groups::none(),
             engines: BTreeMap::new(),
             engines_are_all: false,
             unreadable: unreadable(&facts.longhorn_nodes),
@@ -86,14 +122,14 @@ impl<'a> System<'a> {
         system.engines_are_all = volumes.complete && engines.complete;
         system.volumes = volumes.items.into_iter().map(|one| (one.metadata.name.as_str(), one)).collect();
         system.engines = engines.items.into_iter().map(|one| (one.metadata.name.as_str(), one)).collect();
-        for replica in nothing(required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because)).items {
-            if replica.metadata.deletion_timestamp.is_none() {
-                system.replicas.entry(&replica.volume).or_default().push(replica);
-            }
-        }
+        let replicas = nothing(required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because)).items;
+        let staying = replicas.into_iter().filter(|replica| replica.metadata.deletion_timestamp.is_none());
+        system.replicas = Groups::by(staying, |replica| &replica.volume);
+        system.replicas_by_node = Groups::by(system.replicas.0.values().flatten().copied(), |replica| &replica.node);
+        system.managers_by_node = Groups::by(system.managers.items.iter().copied(), |manager| &manager.node);
         // Before 1.5 there is no such kind.
         if let Read::Known(attachments) = draft.read(SourceId::LonghornAttachments, &facts.longhorn_attachments) {
-            system.attachments = attachments;
+            system.attachments = Groups::by(attachments.into_iter(), |one| &one.volume);
         }
         if input.moment == Moment::Start {
             system.budgets = budgets(draft, input);
@@ -101,15 +137,35 @@ impl<'a> System<'a> {
         Some(system)
     }
 
-    /// The volumes with their replicas that are not being deleted; replicas of an unknown volume are left out.
-    pub fn volumes(&self) -> impl Iterator<Item = (&'a Volume, &[&'a Replica])> {
-        let replicas = |name: &str| self.replicas.get(name).map_or(&[][..], Vec::as_slice);
-        self.volumes.iter().map(move |(name, volume)| (*volume, replicas(name)))
+    /// All of it.
+    pub fn whole(&self) -> Part<'a> {
+        let nodes = self.members.keys().chain(self.managers_by_node.0.keys()).chain(self.replicas_by_node.0.keys());
+        Part {
+            nodes: nodes.copied().collect::<BTreeSet<_>>().into_iter().collect(),
+            managers: self.managers.items.clone(),
+            volumes: self.volumes.values().copied().collect(),
+            attachments: self.attachments.0.values().flatten().copied().collect(),
+        }
     }
 
-    /// Every replica that is not being deleted.
-    pub fn replicas(&self) -> impl Iterator<Item = &'a Replica> {
-        self.replicas.values().flatten().copied()
+    /// The replicas of a volume that are not being deleted.
+    pub fn replicas_of(&self, volume: &Volume) -> &[&'a Replica] {
+        self.replicas.of(&volume.metadata.name)
+    }
+
+    /// The replicas on a node that are not being deleted.
+    pub fn replicas_on(&self, node: &str) -> &[&'a Replica] {
+        self.replicas_by_node.of(node)
+    }
+
+    /// The instance managers of a node.
+    pub fn managers_on(&self, node: &str) -> &[&'a InstanceManager] {
+        self.managers_by_node.of(node)
+    }
+
+    /// Who wants a volume attached.
+    pub fn attachments_of(&self, volume: &Volume) -> &[&'a Attachment] {
+        self.attachments.of(&volume.metadata.name)
     }
 
     /// The volume of an engine; none where there is no such engine or volume.

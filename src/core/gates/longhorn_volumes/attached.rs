@@ -6,7 +6,7 @@ use super::super::longhorn_settings::DrainPolicy;
 use super::super::storage::NodeIndex;
 use super::view::{Copy, Problem, View, places};
 use super::volume::on_gone_nodes;
-use crate::api::{Evidence, Moment, Reason, Status, Strategy};
+use crate::api::{Evidence, Heals, Moment, Outlook, Reason, Status, Strategy};
 use crate::facts::TriState;
 use crate::facts::longhorn::{Engine, Replica};
 use crate::planted::{self, Bug};
@@ -102,7 +102,7 @@ fn rebuilding(view: &View<'_, '_>, copies: &[Copy<'_>]) -> Vec<Problem> {
     let mut found = Vec::new();
     let mut seen: Vec<&str> = Vec::new();
     for engine in view.engines().map_or(&[][..], |(engines, _)| engines) {
-        for (name, mode) in &engine.replica_modes {
+        for (name, mode) in engine.replica_modes.entries() {
             match mode.as_str() {
                 "WO" if !passed_over(name) => {
                     seen.push(name);
@@ -112,15 +112,15 @@ fn rebuilding(view: &View<'_, '_>, copies: &[Copy<'_>]) -> Vec<Problem> {
                 other => found.push(strange_mode(view, name, other)),
             }
         }
-        for name in engine.replica_addresses.keys() {
-            if !engine.replica_modes.contains_key(name) && !passed_over(name) {
+        for (name, _) in engine.replica_addresses.entries() {
+            if engine.replica_modes.get(name).is_none() && !passed_over(name) {
                 seen.push(name);
                 found.push(one_rebuild(view, engine, name, "not seen by the engine"));
             }
         }
         // A rebuild that neither map shows yet.
         for rebuild in engine.rebuilds.iter().filter(|rebuild| rebuild.is_rebuilding) {
-            let owner = engine.replica_addresses.iter().find(|(_, address)| **address == rebuild.address);
+            let owner = engine.replica_addresses.entries().find(|(_, address)| **address == rebuild.address);
             let name = owner.map_or(rebuild.address.as_str(), |(name, _)| name.as_str());
             if !seen.contains(&name) && !passed_over(name) {
                 seen.push(name);
@@ -154,7 +154,8 @@ fn one_rebuild(view: &View<'_, '_>, engine: &Engine, name: &str, seen_as: &str) 
     }
     let evidence = view.evidence(format!("rebuild of {name}"), seen_as, "RW");
     let since = view.volume.last_degraded_at.filter(|_| view.volume.robustness == "degraded");
-    Problem { since, ..view.block(Reason::LonghornVolumeRebuilding, &what, evidence) }
+    let outlook = outlook(view, Reason::LonghornVolumeRebuilding);
+    Problem { since, outlook, ..view.block(Reason::LonghornVolumeRebuilding, &what, evidence) }
 }
 
 fn strange_mode(view: &View<'_, '_>, name: &str, mode: &str) -> Problem {
@@ -184,7 +185,7 @@ fn robustness(view: &View<'_, '_>, copies: Option<&[Copy<'_>]>, rebuilds: bool) 
             }
             let what = format!("is degraded{}: {}", of_how_many(view, copies), degraded_because(view, copies));
             let block = view.block(Reason::LonghornVolumeDegraded, &what, evidence);
-            Some(Problem { since: volume.last_degraded_at, ..block })
+            Some(Problem { since: volume.last_degraded_at, outlook: outlook(view, block.reason), ..block })
         }
         _ => None,
     }
@@ -246,6 +247,16 @@ pub(super) fn replenishment_end(view: &View<'_, '_>) -> Option<Timestamp> {
     let copies = view.copies()?;
     let waits = view.volume.data_engine != "v2" && copies.iter().any(|copy| is_reusable(copy.replica));
     if waits && rebuild_disabled(view).is_none() { wait_ends(view).ok().flatten() } else { None }
+}
+
+/// The way out of a volume that lacks a copy.
+fn outlook(view: &View<'_, '_>, reason: Reason) -> Outlook {
+    if rebuild_disabled(view).is_some() {
+        let needs = "concurrent-replica-rebuild-per-node-limit above 0".to_owned();
+        return Outlook { needs, heals: Heals::No, wait_ends: None };
+    }
+    let waits = |end: &Timestamp| reason == Reason::LonghornVolumeDegraded && *end > view.cluster.input.now;
+    Outlook { wait_ends: replenishment_end(view).filter(waits), ..Outlook::of(reason) }
 }
 
 fn rebuild_disabled(view: &View<'_, '_>) -> Option<String> {

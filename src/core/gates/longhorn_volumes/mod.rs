@@ -43,6 +43,7 @@ mod volume;
 
 use jiff::Timestamp;
 
+use super::each::{Concerns, Spread};
 use super::longhorn_settings::LonghornSettings;
 use super::storage::{List, NodeIndex, known_at_start, required};
 use super::{Draft, GateInput, GateSpec, Read};
@@ -100,7 +101,31 @@ fn check(input: &GateInput<'_>) -> Finding {
             return draft.not_applicable(Reason::NotInstalled, "Longhorn is not installed (no volumes.longhorn.io)");
         }
     };
-    let mut problems = judge(&mut draft, input, &volumes);
+    let cluster = read(&mut draft, input);
+    conclude(draft, input, judge(&cluster, &volumes), &pass(&volumes))
+}
+
+/// The answers for many nodes at the start; none where there is no list of volumes. A volume that is fine for nobody in
+/// particular can only stop the nodes that it is on.
+pub(super) fn check_each<'a>(nobody: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
+    let mut draft = Draft::new(GateId::LonghornVolumes, nobody);
+    let Read::Known(volumes) = draft.read(SourceId::LonghornVolumes, &nobody.facts.longhorn_volumes) else {
+        return None;
+    };
+    let (mut cluster, pass) = (read(&mut draft, nobody), pass(&volumes));
+    let volumes = Spread::new(volumes, |volume| {
+        let copies = View::new(&cluster, volume).copies().unwrap_or_default();
+        let nodes = copies.iter().map(|copy| copy.replica.node.as_str()).chain([volume.current_node.as_str()]);
+        Concerns::of(!judge(&cluster, &[volume]).is_empty(), nodes)
+    });
+    let answer = |input: &'a GateInput<'a>| {
+        cluster.input = input;
+        conclude(draft.clone(), input, judge(&cluster, &volumes.of(input.target)), &pass)
+    };
+    Some(inputs.iter().map(answer).collect())
+}
+
+fn conclude(mut draft: Draft<'_>, input: &GateInput<'_>, mut problems: Vec<Problem>, pass: &str) -> Finding {
     problems.sort_by_key(|problem| REASONS.iter().position(|reason| *reason == problem.reason));
     for problem in problems {
         let known = problem.evidence.first().is_some_and(|first| known_at_start(input, GateId::LonghornVolumes, first));
@@ -109,8 +134,9 @@ fn check(input: &GateInput<'_>) -> Finding {
             status => (status, problem.message),
         };
         draft.add(status, problem.reason, message, problem.since, problem.evidence);
+        draft.outlook(problem.outlook);
     }
-    draft.finish(pass(&volumes))
+    draft.finish(pass)
 }
 
 /// When Longhorn's last wait for a failed replica to come back ends: only then it makes a new one. None where nothing
@@ -141,12 +167,11 @@ fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Cluster<'a> {
 }
 
 /// What is wrong with the volumes.
-fn judge<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, volumes: &[&'a Volume]) -> Vec<Problem> {
-    let cluster = read(draft, input);
+fn judge<'a>(cluster: &Cluster<'a>, volumes: &[&'a Volume]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for volume in volumes {
         if volume.metadata.deletion_timestamp.is_none() {
-            volume::judge(&View::new(&cluster, volume), &mut problems);
+            volume::judge(&View::new(cluster, volume), &mut problems);
         }
     }
     problems

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::super::GateInput;
 use super::super::longhorn_settings::LonghornSettings;
 use super::{List, NodeIndex};
-use crate::api::{Evidence, Moment, Reason, Status};
+use crate::api::{Evidence, Heals, Moment, Outlook, Reason, Status};
 use crate::facts::VolumeAttachment;
 use crate::facts::longhorn::{Engine, Replica, Volume};
 
@@ -24,6 +24,8 @@ pub(super) struct Problem {
     pub since: Option<Timestamp>,
     /// What it was seen on; the first is also what the baseline of a run is compared by.
     pub evidence: Vec<Evidence>,
+    /// What would end it.
+    pub outlook: Outlook,
 }
 
 /// What is known of Longhorn, by volume: 5,000 volumes must not look at 15,000 replicas each.
@@ -187,7 +189,14 @@ impl<'a, 'c> View<'a, 'c> {
 
     /// Anything; `what` goes on after the volume's name.
     pub fn problem(&self, status: Status, reason: Reason, what: &str, evidence: Vec<Evidence>) -> Problem {
-        Problem { status, reason, message: format!("volume {} {what}", self.label()), since: None, evidence }
+        let message = format!("volume {} {what}", self.label());
+        let mut outlook = Outlook::of(reason);
+        let last = matches!(reason, Reason::LonghornLastReplicaOnTarget | Reason::LonghornDetachedReplicaOnTarget);
+        if last && self.volume.number_of_replicas == 1 {
+            // Longhorn builds no copy that nobody asked for.
+            outlook.heals = Heals::No;
+        }
+        Problem { status, reason, message, since: None, evidence, outlook }
     }
 }
 

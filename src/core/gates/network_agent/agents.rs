@@ -27,7 +27,7 @@ pub(super) struct Judge<'a> {
 
 /// One thing that is wrong on one node.
 pub(super) struct Problem<'a> {
-    node: &'a str,
+    pub(super) node: &'a str,
     status: Status,
     reason: Reason,
     message: String,

@@ -34,8 +34,10 @@ mod agents;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeSet;
+
 use super::reading::required;
-use super::{Draft, GateInput, GateSpec, storage};
+use super::{Draft, GateInput, GateSpec, nodes, storage};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::{DaemonSet, Node};
 use crate::network::{Plugin, plugin_of};
@@ -96,4 +98,29 @@ fn check(input: &GateInput<'_>) -> Finding {
         Moment::Handover => format!("the agents of {names} are Ready on every other node"),
         _ => format!("the agents of {names} are Ready on every node"),
     })
+}
+
+/// The nodes that may get another answer than the rest at the start: those that are not judged as others, that
+/// something is wrong on, or whose address an agent is given.
+pub(super) fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+    let facts = input.facts;
+    let all: Vec<&Node> = facts.nodes.good().collect();
+    let pods: Vec<_> = facts.network_agent_pods.good().collect();
+    let judge = Judge::new(input, &all, &pods);
+    let mut problems = judge.taints();
+    let mut values = BTreeSet::new();
+    for (plugin, daemon_set) in facts.daemon_sets.good().filter_map(|one| Some((plugin_of(one)?, one))) {
+        problems.extend(judge.agent(&mut Draft::new(GateId::NetworkAgent, input), plugin, daemon_set));
+        values.extend(daemon_set.containers.iter().flat_map(|one| &one.env).filter_map(|(_, value)| value.as_ref()));
+    }
+    if input.settings.network_agent.pod_cidrs_must_agree {
+        problems.extend(judge.pod_cidrs(&facts.cilium_nodes.good().collect::<Vec<_>>()));
+    }
+    let wrong: BTreeSet<&str> = problems.iter().map(|problem| problem.node).collect();
+    let stands_out = |node: &&Node| {
+        wrong.contains(node.metadata.name.as_str())
+            || nodes::not_ready(node).is_some()
+            || node.internal_ips.iter().any(|ip| values.contains(ip))
+    };
+    facts.nodes.good().filter(stands_out).map(|node| node.metadata.name.as_str()).collect()
 }

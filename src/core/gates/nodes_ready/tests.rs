@@ -345,6 +345,7 @@ fn baseline(field: &str) -> Finding {
         message: "waived".into(),
         evidence: vec![Evidence::new("Node worker3", field, "True", "False")],
         evidence_left_out: 0,
+        outlook: None,
         observed_at: None,
         since: None,
     }

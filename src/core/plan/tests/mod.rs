@@ -13,5 +13,6 @@ mod properties;
 mod seat;
 mod table;
 mod turn;
+mod why_not;
 mod windows;
 mod world;

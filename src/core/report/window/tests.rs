@@ -39,8 +39,7 @@ fn finding(gate: &str, reason: &str, message: &str) -> FindingRecord {
         status: "block".into(),
         reason: reason.into(),
         message: message.into(),
-        evidence: vec![],
-        since: None,
+        ..FindingRecord::default()
     }
 }
 

@@ -8,7 +8,8 @@ use anyhow::{Context, Result, ensure};
 use serde_json::Value;
 
 use super::super::{Case, case};
-use super::{check, maint, row_done};
+use super::unknown::account_without;
+use super::{Answer, MAINT, check, maint, row_done};
 use crate::harness::longhorn::Volume;
 use crate::harness::{Cluster, wait};
 
@@ -48,6 +49,7 @@ pub fn cases() -> Vec<Case> {
     vec![
         case("check::dump_of_a_healthy_cluster", |cluster| same(cluster, None)),
         case("check::dump_with_a_volume_rebuilding", |cluster| same(cluster, Some(Volume::Rebuilding(3)))),
+        case("check::dump_by_the_line_of_the_readme", one_line),
     ]
 }
 
@@ -83,6 +85,33 @@ async fn same(cluster: Arc<Cluster>, home: Option<Volume>) -> Result<()> {
     Ok(())
 }
 
+/// Runs the README's line as it stands there, and judges what it saved.
+pub(super) async fn by_the_readme(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<Answer> {
+    let mut lines = include_str!("../../../../README.md").lines();
+    let line = lines.find(|line| line.ends_with("> dump.json")).context("no such line in the README")?;
+    let kubectl = cluster.kubectl();
+    let path = format!("{}:/usr/bin:/bin", kubectl.parent().context("a folder")?.display());
+    let mut command = Command::new("bash");
+    command.args(["-c", line]).env("PATH", path).env("KUBECONFIG", kubeconfig).current_dir(cluster.folder());
+    cluster.run_in_hub(command, MAINT).await?;
+    let file = cluster.folder().join("dump.json").display().to_string();
+    check(cluster, Path::new("/nowhere"), &[arguments, &["--from", &file]].concat()).await
+}
+
+/// No `--complete` is needed, and what could not be saved is named.
+async fn one_line(cluster: Arc<Cluster>) -> Result<()> {
+    let live = check(&cluster, &cluster.kubeconfig_path(), &[]).await?;
+    let dump = by_the_readme(&cluster, &cluster.kubeconfig_path(), &[]).await?;
+    dump.stops(0, "unknown")?;
+    compare(&live.report, &dump.report)?;
+    row_done();
+    let lacking = by_the_readme(&cluster, &account_without(&cluster, "longhorn.io", "engines").await?, &[]).await?;
+    lacking.stops(4, "block")?;
+    ensure!(lacking.text.contains("no file in the dump has kind Engine (longhorn.io)"), "{}", lacking.text);
+    row_done();
+    Ok(())
+}
+
 /// Saves each kind with the real kubectl.
 async fn save(cluster: &Cluster, folder: &Path, format: &str) -> Result<()> {
     std::fs::create_dir_all(folder)?;
@@ -105,7 +134,7 @@ fn told(finding: &Value) -> Value {
     finding
 }
 
-fn compare(live: &Value, dump: &Value) -> Result<()> {
+pub(super) fn compare(live: &Value, dump: &Value) -> Result<()> {
     let nodes = |report: &Value| report["nodes"].as_array().cloned().unwrap_or_default();
     let (live, dump) = (nodes(live), nodes(dump));
     ensure!(!live.is_empty() && live.len() == dump.len(), "{} nodes live, {} in the dump", live.len(), dump.len());

@@ -4,6 +4,7 @@
 mod blocked;
 mod clear;
 mod dump;
+mod operators;
 mod post_check;
 mod unknown;
 mod usage;
@@ -36,10 +37,18 @@ fn row_done() {
 }
 
 pub fn cases() -> Vec<Case> {
-    [clear::cases(), blocked::cases(), unknown::cases(), dump::cases(), post_check::cases(), usage::cases()]
-        .into_iter()
-        .flatten()
-        .collect()
+    [
+        clear::cases(),
+        blocked::cases(),
+        unknown::cases(),
+        operators::cases(),
+        dump::cases(),
+        post_check::cases(),
+        usage::cases(),
+    ]
+    .into_iter()
+    .flatten()
+    .collect()
 }
 
 /// What a run of maint did.
@@ -139,6 +148,8 @@ impl Answer {
         });
         ensure!(shown, "{gate} lacks {object}: {field} is {value}: {}", finding["evidence"]);
         ensure!(self.text.contains(&format!("{reason}: ")), "people are not told {reason}:\n{}", self.text);
+        let needs = finding["outlook"]["needs"].as_str().with_context(|| format!("no way out: {finding}"))?;
+        ensure!(self.text.contains(&format!("needs {needs}; ")), "people are not told what it needs:\n{}", self.text);
         ensure!(self.text.contains(&format!("maint explain {reason}")), "no help for {reason}:\n{}", self.text);
         Ok(())
     }

@@ -201,8 +201,9 @@ fn expect_unread(answer: &Answer, row: &Row, value: &str) -> Result<()> {
     Ok(())
 }
 
-/// A service account with every right of the source table but those on one resource of a group; its kubeconfig.
-async fn account_without(cluster: &Cluster, group: &str, resource: &str) -> Result<std::path::PathBuf> {
+/// A service account with every right of the source table but those on one resource of a group, or on `all` of
+/// the group; its kubeconfig.
+pub(super) async fn account_without(cluster: &Cluster, group: &str, resource: &str) -> Result<std::path::PathBuf> {
     let namespace = "default";
     let client = cluster.client(1).await?;
     let group_name = if group.is_empty() { "core" } else { group };
@@ -210,12 +211,16 @@ async fn account_without(cluster: &Cluster, group: &str, resource: &str) -> Resu
     let labels = json!({ CASE_LABEL: "true" });
     let mut rules: Vec<_> = SOURCES
         .iter()
-        .filter(|spec| (spec.group, spec.resource) != (group, resource))
+        .filter(|spec| spec.group != group || ![spec.resource, "all"].contains(&resource))
         .map(|spec| json!({ "apiGroups": [spec.group], "resources": [spec.resource], "verbs": ["get", "list", "watch"] }))
         .collect();
     if resource != "nodes/proxy" {
         rules.push(json!({ "apiGroups": [""], "resources": ["nodes/proxy"], "verbs": ["get"] }));
     }
+    // For a dump.
+    rules.push(
+        json!({ "apiGroups": ["apiextensions.k8s.io"], "resources": ["customresourcedefinitions"], "verbs": ["list"] }),
+    );
     // One right that no role of the cluster gives: it shows when a server has taken notice of this one.
     rules.push(json!({ "nonResourceURLs": ["/metrics"], "verbs": ["get"] }));
     let rbac = "/apis/rbac.authorization.k8s.io/v1";

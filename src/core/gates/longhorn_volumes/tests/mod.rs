@@ -123,6 +123,26 @@ pub(super) type Row = (&'static str, fn(&mut World), Status, Reason, &'static st
 pub(super) const FINE: &str = "all 3 Longhorn volumes are whole (2 attached)";
 
 #[test]
+fn whether_and_when_a_volume_heals() {
+    let rows: [(fn(&mut World), &str); 4] = [
+        (|world| world.rebuild("pvc-a", "worker3", 42), "needs the end of the rebuild; heals by itself"),
+        (|world| world.fail("pvc-a", "worker3", 60), "; may heal by itself, the wait ends at 2026-11-30T01:09:01Z"),
+        (|world| world.fail("pvc-a", "worker3", 601), "or a new one built; may heal by itself"),
+        (
+            |world| {
+                world.fail("pvc-a", "worker3", 60);
+                world.set("concurrent-replica-rebuild-per-node-limit", "0");
+            },
+            "limit above 0; does not heal by itself",
+        ),
+    ];
+    for (bend, wanted) in rows {
+        let told = World::bent(bend).case().ask(&GATE).outlook.expect("an outlook").to_string();
+        assert!(told.ends_with(wanted), "{told}");
+    }
+}
+
+#[test]
 fn the_table() {
     for (name, bend, status, reason, message) in rows::all() {
         let finding = World::bent(bend).case().ask(&GATE);

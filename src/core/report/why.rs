@@ -1,0 +1,81 @@
+//! Why not, in the words that `check`, `status`, the story of a record and Events share.
+
+use std::collections::BTreeMap;
+
+use super::check::FindingReport;
+use crate::api::Evidence;
+use crate::api::record::FindingRecord;
+use crate::gates::renamed;
+use crate::plan::finding_of;
+
+/// Objects that a line of evidence spells out; the rest is counted.
+const OBJECTS_IN_A_LINE: usize = 3;
+
+/// A finding of a record as `check` reports it; none where it has a word that this version does not know.
+pub(super) fn kept(record: &FindingRecord) -> Option<FindingReport> {
+    finding_of(record).map(FindingReport::from)
+}
+
+/// What it was seen on, worst first, in at most so many lines and one that counts the rest. Pieces that differ only by
+/// their object are one line.
+pub(super) fn seen(evidence: &[Evidence], left_out: usize, most: usize) -> Vec<String> {
+    let groups = grouped(evidence, |one| (&one.field, &one.value, &one.wanted));
+    let line = |same: &Vec<&Evidence>| {
+        let Evidence { field, value, wanted, .. } = same.first()?;
+        let objects = some_of(same.iter().map(|one| one.object.as_str()), OBJECTS_IN_A_LINE);
+        Some(format!("{objects}: {field} is {value}, wanted {wanted}"))
+    };
+    let mut lines: Vec<String> = groups.iter().take(most).filter_map(line).collect();
+    let more = groups.iter().skip(most).map(Vec::len).sum::<usize>() + left_out;
+    lines.extend((more > 0).then(|| format!("and {more} more")));
+    lines
+}
+
+/// What would unblock it, whether and when it heals, and the runbook.
+pub(super) fn way_out(finding: &FindingReport) -> impl Iterator<Item = String> {
+    finding.outlook.iter().map(ToString::to_string).chain(finding.hint.clone())
+}
+
+/// A node and what is to be told of it.
+pub(super) type Told<'a> = (&'a str, Vec<&'a FindingReport>);
+
+/// Puts nodes together whose findings differ only by the node's own name and by their times; the worst first.
+pub(super) fn folded<'t, 'a>(nodes: &'t [Told<'a>]) -> Vec<Vec<&'t Told<'a>>> {
+    let mut groups = grouped(nodes, |(node, findings)| {
+        let words = |one: &&FindingReport| (one.id, one.status, one.reason, renamed(&one.message, node, "\0"));
+        findings.iter().map(words).collect::<Vec<_>>()
+    });
+    let worst = |same: &[&Told<'_>]| same.first().and_then(|(_, all)| all.iter().map(|one| one.status).max());
+    groups.sort_by_key(|same| std::cmp::Reverse(worst(same)));
+    groups
+}
+
+/// `a, b, c and 4 more`
+pub(super) fn some_of<'a>(names: impl ExactSizeIterator<Item = &'a str>, most: usize) -> String {
+    let more = names.len().saturating_sub(most);
+    let shown = names.take(most).collect::<Vec<_>>().join(", ");
+    if more == 0 { shown } else { format!("{shown} and {more} more") }
+}
+
+/// Items of equal keys, in the order in which the first of each came.
+fn grouped<'a, T, K: Ord>(items: &'a [T], key: impl Fn(&'a T) -> K) -> Vec<Vec<&'a T>> {
+    let mut groups: BTreeMap<K, (usize, Vec<&T>)> = BTreeMap::new();
+    for (index, item) in items.iter().enumerate() {
+        groups.entry(key(item)).or_insert((index, Vec::new())).1.push(item);
+    }
+    groups.into_values().collect::<BTreeMap<_, _>>().into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn evidence_that_differs_only_by_object_is_one_line() {
+        let pieces =
+            [("z", "lost"), ("a", "bad"), ("y", "odd"), ("b", "bad"), ("c", "bad"), ("d", "bad"), ("x", "odd")];
+        let evidence = pieces.map(|(object, value)| Evidence::new(object, "state", value, "good"));
+        let wanted = ["z: state is lost, wanted good", "a, b, c and 1 more: state is bad, wanted good", "and 12 more"];
+        assert_eq!(seen(&evidence, 10, 2), wanted);
+    }
+}

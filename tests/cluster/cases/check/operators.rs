@@ -1,0 +1,239 @@
+//! The kinds of other operators in the small: absent, just created, installed with something wrong, and forbidden.
+//!
+//! Their CRDs take any object, and no operator runs. One case takes all of them through each state together, since CRDs
+//! take seconds to come and go.
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result, ensure};
+use futures_util::future::try_join_all;
+use maint_core::facts::{SOURCES, SourceSpec};
+use serde_json::{Value, json};
+
+use super::super::{Case, case};
+use super::unknown::account_without;
+use super::{Answer, Wanted, check, dump, maint, row_done};
+use crate::harness::client::Client;
+use crate::harness::garble::{Garble, Garbler};
+use crate::harness::longhorn::{self, Volume};
+use crate::harness::objects::{CASE_LABEL, is_true};
+use crate::harness::{Cluster, wait};
+
+const CRDS: &str = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions";
+const NAMESPACE: &str = "operators";
+const LONGHORN: &str = "longhorn.io";
+/// So that the kinds of Flux and Cilium count.
+const STRICT: &str = "[gates]\ngitops = \"require\"\n[network_agent]\npod_cidrs_must_agree = true\n";
+
+/// One API group.
+struct Operator {
+    group: &'static str,
+    /// The kind whose storage is starting, and of which an object is wrong.
+    resource: &'static str,
+    /// That object, without kind and namespace; Longhorn's are the harness'.
+    wrong: Option<fn() -> Value>,
+    wanted: Wanted,
+}
+
+fn failing() -> Value {
+    json!({ "metadata": { "name": "apps" }, "spec": {}, "status": { "observedGeneration": 1,
+        "conditions": [{ "type": "Ready", "status": "False", "reason": "Failed" }] } })
+}
+
+#[rustfmt::skip]
+const OPERATORS: &[Operator] = &[
+    Operator { group: LONGHORN, resource: "volumes", wrong: None,
+        wanted: Wanted { gate: "longhorn-volumes", reason: "LonghornVolumeDegraded",
+            object: "Volume longhorn-system/pvc-home", field: "status.robustness", value: "degraded" } },
+    Operator { group: "postgresql.cnpg.io", resource: "clusters",
+        wrong: Some(|| json!({ "metadata": { "name": "db" }, "spec": { "instances": 3 }, "status": { "readyInstances": 1,
+            "phase": "Creating a new replica", "currentPrimary": "db-1", "targetPrimary": "db-1",
+            "conditions": [{ "type": "Ready", "status": "False" }] } })),
+        wanted: Wanted { gate: "databases", reason: "DatabaseIncomplete",
+            object: "Cluster operators/db", field: "status.readyInstances", value: "1" } },
+    Operator { group: "cilium.io", resource: "ciliumnodes",
+        wrong: Some(|| json!({ "metadata": { "name": "worker1" }, "spec": { "ipam": { "podCIDRs": ["10.99.0.0/24"] } } })),
+        wanted: Wanted { gate: "network-agent", reason: "NetworkPodCIDRMismatch",
+            object: "CiliumNode worker1", field: "spec.ipam.podCIDRs", value: "10.99.0.0/24" } },
+    Operator { group: "upgrade.cattle.io", resource: "plans",
+        wrong: Some(|| json!({ "metadata": { "name": "k3s" }, "spec": {}, "status": { "applying": ["worker3"] } })),
+        wanted: Wanted { gate: "upgrades", reason: "UpgradeApplying",
+            object: "Plan operators/k3s", field: "status.applying", value: "worker3" } },
+    Operator { group: "kustomize.toolkit.fluxcd.io", resource: "kustomizations", wrong: Some(failing),
+        wanted: Wanted { gate: "gitops", reason: "GitOpsFailing",
+            object: "Kustomization operators/apps", field: "status.conditions[Ready]", value: "False..." } },
+    Operator { group: "helm.toolkit.fluxcd.io", resource: "helmreleases", wrong: Some(failing),
+        wanted: Wanted { gate: "gitops", reason: "GitOpsFailing",
+            object: "HelmRelease operators/apps", field: "status.conditions[Ready]", value: "False..." } },
+    Operator { group: "velero.io", resource: "restores",
+        wrong: Some(|| json!({ "metadata": { "name": "shop" }, "status": { "phase": "InProgress" } })),
+        wanted: Wanted { gate: "backups", reason: "RestoreRunning",
+            object: "Restore operators/shop", field: "status.phase", value: "InProgress" } },
+    Operator { group: "kubevirt.io", resource: "virtualmachineinstances",
+        wrong: Some(|| json!({ "metadata": { "name": "vm" }, "spec": { "evictionStrategy": "LiveMigrate" },
+            "status": { "phase": "Running", "nodeName": "worker2",
+                "conditions": [{ "type": "LiveMigratable", "status": "False", "reason": "DisksNotLiveMigratable" }] } })),
+        wanted: Wanted { gate: "virtual-machines", reason: "VirtualMachineCannotMove",
+            object: "VirtualMachineInstance operators/vm", field: "status.conditions[LiveMigratable]", value: "False..." } },
+];
+
+impl Operator {
+    fn spec(&self) -> Result<&'static SourceSpec> {
+        kinds().find(|spec| (spec.group, spec.resource) == (self.group, self.resource)).context(self.resource)
+    }
+}
+
+/// Every kind of theirs that maint reads.
+fn kinds() -> impl Iterator<Item = &'static SourceSpec> {
+    SOURCES.iter().filter(|spec| OPERATORS.iter().any(|operator| operator.group == spec.group))
+}
+
+fn is_namespaced(spec: &SourceSpec) -> bool {
+    spec.kind != "CiliumNode"
+}
+
+pub fn cases() -> Vec<Case> {
+    vec![case("check::kinds_of_operators", all_states)]
+}
+
+async fn all_states(cluster: Arc<Cluster>) -> Result<()> {
+    let client = cluster.client(1).await?;
+    longhorn::remove(&client).await?;
+    let judged = judge(&cluster, &client).await;
+    // Also after a failure: nothing else works without Longhorn, and the next case must not see kinds that are going.
+    cluster.longhorn.create(&client).await?;
+    let others = kinds().filter(|spec| spec.group != LONGHORN).map(|spec| remove(&client, spec));
+    try_join_all(others.collect::<Vec<_>>()).await?;
+    judged
+}
+
+async fn judge(cluster: &Cluster, client: &Client) -> Result<()> {
+    let absent = check(cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
+    absent.stops(0, "unknown")?;
+    for operator in OPERATORS {
+        let finding = absent.finding(operator.wanted.gate)?;
+        ensure!(finding["reason"] == "NotInstalled", "{finding}");
+        row_done();
+    }
+    let settings = cluster.folder().join("strict.toml").display().to_string();
+    std::fs::write(&settings, STRICT)?;
+    let arguments = ["worker2", "--config", &settings];
+    cluster.namespace(NAMESPACE).await?;
+    network_agents(client).await?;
+    try_join_all(kinds().map(|spec| create(client, spec)).collect::<Vec<_>>()).await?;
+    let waited = OPERATORS.iter().map(|operator| just_created(cluster, operator, &settings));
+    let real: u64 = try_join_all(waited.collect::<Vec<_>>()).await?.into_iter().sum();
+    println!("\nfigure operators.real_429 {real} answers");
+    cluster.longhorn.create(client).await?;
+    installed(cluster, client, &arguments).await?;
+    for operator in OPERATORS {
+        let answer = check(cluster, &account_without(cluster, operator.group, "all").await?, &arguments).await?;
+        forbidden(&answer, operator)?;
+    }
+    Ok(())
+}
+
+/// Makes a CRD without asking for its objects, which would start its storage.
+async fn create(client: &Client, spec: &SourceSpec) -> Result<()> {
+    let name = format!("{}.{}", spec.resource, spec.group);
+    let crd = if spec.group == LONGHORN {
+        longhorn::crd(spec.resource, spec.kind)
+    } else {
+        json!({ "apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
+            "metadata": { "name": name, "labels": { CASE_LABEL: "true" } },
+            "spec": { "group": spec.group, "scope": if is_namespaced(spec) { "Namespaced" } else { "Cluster" },
+                "names": { "plural": spec.resource, "kind": spec.kind },
+                "versions": [{ "name": spec.version, "served": true, "storage": true,
+                    "schema": { "openAPIV3Schema": { "type": "object", "x-kubernetes-preserve-unknown-fields": true } } }] } })
+    };
+    client.ensure(CRDS, &crd).await?;
+    wait::until(wait::CONTROLLERS, format!("{name} to be established"), || async {
+        Ok(is_true(&client.get(&format!("{CRDS}/{name}")).await?, "Established").then_some(()))
+    })
+    .await
+}
+
+async fn remove(client: &Client, spec: &SourceSpec) -> Result<()> {
+    let crd = format!("{CRDS}/{}.{}", spec.resource, spec.group);
+    client.delete(&crd, None).await?;
+    wait::until(wait::CONTROLLERS, format!("{crd} to be gone"), || async {
+        Ok(client.find(&crd).await?.is_none().then_some(()))
+    })
+    .await
+}
+
+/// Cilium is known by its DaemonSet.
+async fn network_agents(client: &Client) -> Result<()> {
+    let (labels, path) = (json!({ "k8s-app": "cilium" }), format!("/apis/apps/v1/namespaces/{NAMESPACE}/daemonsets"));
+    let agents = json!({ "apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": { "name": "cilium" },
+        "spec": { "selector": { "matchLabels": labels }, "template": { "metadata": { "labels": labels },
+            "spec": { "containers": [{ "name": "agent", "image": "test" }] } } } });
+    client.create(&path, &agents).await?;
+    wait::until(wait::CONTROLLERS, "three Ready agents", || async {
+        Ok((client.get(&format!("{path}/cilium")).await?["status"]["numberReady"] == 3).then_some(()))
+    })
+    .await
+}
+
+/// The list is asked for again, and then is neither unknown nor absent. Answers whether the 429 was the server's own.
+async fn just_created(cluster: &Cluster, operator: &Operator, settings: &str) -> Result<u64> {
+    let proxy = Garbler::start(cluster, operator.resource, Garble::Starting).await?;
+    let run = maint(cluster, proxy.kubeconfig(), &["check", "worker2", "--config", settings, "-o", "json"]).await?;
+    let report = serde_json::from_str(&run.stdout).with_context(|| format!("{run:?}"))?;
+    let answer = Answer { exit: run.exit, report, text: run.stdout };
+    let finding = answer.finding(operator.wanted.gate)?;
+    // Cilium's agents have no CiliumNodes yet, which only a list that was read can tell.
+    let wanted = if operator.group == "cilium.io" { operator.wanted.reason } else { "Passed" };
+    ensure!(proxy.spoiled() >= 2 && finding["reason"] == wanted, "asked {} times: {finding}", proxy.spoiled());
+    row_done();
+    Ok(proxy.refused())
+}
+
+/// Each gate names what is wrong, live and in the dump of the README's line.
+async fn installed(cluster: &Cluster, client: &Client, arguments: &[&str]) -> Result<()> {
+    cluster.set_volume("pvc-home", Volume::Waiting(3)).await?;
+    for operator in OPERATORS {
+        let Some(wrong) = operator.wrong else { continue };
+        let (spec, mut object) = (operator.spec()?, wrong());
+        let version = format!("{}/{}", spec.group, spec.version);
+        let within = if is_namespaced(spec) { format!("/namespaces/{NAMESPACE}") } else { String::new() };
+        (object["apiVersion"], object["kind"]) = (json!(version), json!(spec.kind));
+        client.create(&format!("/apis/{version}{within}/{}", spec.resource), &object).await?;
+    }
+    // A database blocks the nodes that it has an instance on.
+    let instance = json!({ "apiVersion": "v1", "kind": "Pod",
+        "metadata": { "name": "db-2", "annotations": { "maint.dev/evict": "true" },
+            "labels": { "cnpg.io/cluster": "db", "cnpg.io/instanceName": "db-2", "cnpg.io/instanceRole": "replica" } },
+        "spec": { "nodeName": "worker2", "containers": [{ "name": "postgres", "image": "test" }] } });
+    let pods = format!("/api/v1/namespaces/{NAMESPACE}/pods");
+    client.create(&pods, &instance).await?;
+    wait::until(wait::CONTROLLERS, "the instance to be Ready", || async {
+        Ok(is_true(&client.get(&format!("{pods}/db-2")).await?, "Ready").then_some(()))
+    })
+    .await?;
+    let live = check(cluster, &cluster.kubeconfig_path(), arguments).await?;
+    live.expect(3, "block", "unknown", &OPERATORS.iter().map(|operator| operator.wanted).collect::<Vec<_>>())?;
+    ensure!(live.finding("longhorn-volumes")?["outlook"]["waitEnds"].is_string(), "no end of the wait:\n{}", live.text);
+    let saved = dump::by_the_readme(cluster, &cluster.kubeconfig_path(), arguments).await?;
+    dump::compare(&live.report, &saved.report)?;
+    for _ in OPERATORS {
+        row_done();
+    }
+    Ok(())
+}
+
+/// The gate stops, names the source, and says that waiting does not help.
+fn forbidden(answer: &Answer, operator: &Operator) -> Result<()> {
+    let finding = answer.finding(operator.wanted.gate)?;
+    let shown = json!({ "object": operator.spec()?.id, "field": "read", "value": "forbidden", "wanted": "an answer" });
+    // Flux has two groups: what is wrong in the other one still blocks.
+    let status = if operator.wanted.gate == "gitops" { "block" } else { "unknown" };
+    let named = finding["evidence"].as_array().is_some_and(|evidence| evidence.contains(&shown));
+    ensure!(
+        named && finding["status"] == status && finding["outlook"]["heals"] == "no",
+        "{}: {finding}",
+        operator.group
+    );
+    row_done();
+    Ok(())
+}

@@ -1,0 +1,102 @@
+//! `maint check` on a large cluster: the real binary with its default gates, over HTTPS on loopback.
+//!
+//! 100 nodes, or as many as `MAINT_SCALE_NODES` says. The figures want a machine that does nothing else:
+//! `MAINT_SCALE_NODES=5000 cargo test --release --test it scale -- --nocapture --test-threads 1`.
+
+#![expect(clippy::disallowed_methods, reason = "real time is what is measured")]
+
+mod objects;
+mod server;
+
+use std::process::Stdio;
+use std::sync::{Arc, Mutex};
+use std::time::{Duration, Instant};
+
+use objects::{Cluster, VOLUMES_A_NODE, worker};
+use server::Servers;
+
+/// How often the high-water mark of the process' memory is read, and how often at most.
+const LOOK: Duration = Duration::from_millis(5);
+const MOST_LOOKS: u32 = 60_000;
+
+fn nodes() -> usize {
+    std::env::var("MAINT_SCALE_NODES").map_or(100, |text| text.parse().expect("a number of nodes"))
+}
+
+/// The most memory that a process has had so far, in kB.
+fn high_water_mark(process: u32) -> Option<usize> {
+    let status = std::fs::read_to_string(format!("/proc/{process}/status")).ok()?;
+    status.split_once("VmHWM:")?.1.split_whitespace().next()?.parse().ok()
+}
+
+/// Runs `maint check` and prints its figures once `is_right` has seen exit code and text.
+#[expect(clippy::print_stdout, reason = "figures")]
+async fn measure(name: &str, storage: bool, node: Option<String>, is_right: impl Fn(i32, &str)) {
+    let folder = tempfile::tempdir().expect("a folder");
+    let servers = Arc::new(Servers { cluster: Cluster::new(nodes()), storage, sent: Mutex::new((0, Instant::now())) });
+    let _serving = servers.start(folder.path()).await;
+    let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_maint"));
+    command.args(["check", "--kubeconfig", "kubeconfig", "--config", "maint.toml"]).args(node);
+    command.env_clear().env("LANG", "C.UTF-8").current_dir(folder.path()).stdout(Stdio::piped()).kill_on_drop(true);
+    let begun = Instant::now();
+    let child = command.spawn().expect("the binary runs");
+    let (process, mut peak) = (child.id().expect("running"), 0);
+    let mut end = std::pin::pin!(child.wait_with_output());
+    for _ in 0..MOST_LOOKS {
+        let Ok(output) = tokio::time::timeout(LOOK, &mut end).await else {
+            peak = high_water_mark(process).unwrap_or(peak);
+            continue;
+        };
+        let (output, (bytes, last)) = (output.expect("its output"), *servers.sent.lock().expect("not poisoned"));
+        let (whole, after) = (begun.elapsed(), last.elapsed());
+        is_right(output.status.code().expect("not killed"), &String::from_utf8_lossy(&output.stdout));
+        let name = format!("check.{}{name}", nodes());
+        println!("\nfigure {name}.seconds {:.2} s", whole.as_secs_f64());
+        println!("figure {name}.after_answers.seconds {:.2} s", after.as_secs_f64());
+        println!("figure {name}.peak_mb {} MB", peak * 1024 / 1_000_000);
+        println!("figure {name}.read_mb {} MB", bytes / 1_000_000);
+        return;
+    }
+    panic!("maint check has not ended after {:?}", begun.elapsed());
+}
+
+#[tokio::test]
+async fn one_node() {
+    let (nodes, volumes) = (nodes(), nodes() * VOLUMES_A_NODE);
+    measure("", true, Some(worker(7)), |code, text| {
+        assert_eq!(code, 0, "{text}");
+        for counted in [
+            format!("all other {} nodes are Ready", nodes - 1),
+            format!("all {volumes} Longhorn volumes are whole"),
+            format!("all {nodes} Longhorn nodes are Ready"),
+            "on node-00007 asks maint".to_owned(),
+            "9 pods".to_owned(),
+            "all 3 paths with an end on node-00007 are whole".to_owned(),
+        ] {
+            assert!(text.contains(&counted), "no `{counted}` in {text}");
+        }
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn one_node_without_volumes() {
+    measure(".no_volumes", false, Some(worker(7)), |code, text| {
+        assert!(code == 0 && text.contains(&format!("all other {} nodes are Ready", nodes() - 1)), "{text}");
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn every_node() {
+    measure(".all", true, None, |code, text| {
+        let summary = text.lines().next().unwrap_or_default();
+        // The shipped dump has a last copy on worker1; five of the others are named.
+        assert!(code == 3 && summary.starts_with("BLOCKED worker1; "), "{text}");
+        assert!(summary.ends_with(&format!(" and {} more", nodes() - 6)), "{text}");
+        // A slow machine does not get through a large matrix in the time that a sweep has, and says so.
+        let mut unknown = text.lines().filter(|line| line.starts_with("  ? "));
+        assert!(unknown.all(|line| line.contains("already took")), "{text}");
+    })
+    .await;
+}
