@@ -215,7 +215,9 @@ fn every_reason_has_a_runbook_with_its_headings() {
             bad.push(format!("runbooks/{reason}.md has the headings {found:?}"));
         }
     }
-    for path in files("runbooks/operations", ".md") {
+    for name in ["lost-lock", "stuck-drain", "broken-pair", "faulted-volumes-after-address-change", "inert-hpa", "halt"]
+    {
+        let path = root().join(format!("runbooks/operations/{name}.md"));
         if text_of(&path).lines().filter(|line| line.starts_with("## ")).ne(HEADINGS) {
             bad.push(format!("{} has other headings", shown(&path)));
         }

@@ -32,6 +32,7 @@ mod cluster;
 #[cfg(test)]
 mod tests;
 
+use super::each::{Concerns, Spread};
 use super::storage::{NodeIndex, required};
 use super::{Draft, GateInput, GateSpec, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
@@ -71,9 +72,12 @@ fn check(input: &GateInput<'_>) -> Finding {
     let nodes = NodeIndex::read(&mut draft, input);
     let pods = required(&mut draft, SourceId::CnpgPods, &input.facts.cnpg_pods, "there are PostgreSQL clusters");
     if let (Some(nodes), Some(pods)) = (nodes, pods) {
+        let by_namespace = Spread::new(pods.items, |pod| {
+            Concerns::of(pod.metadata.namespace.is_empty(), [pod.metadata.namespace.as_str()])
+        });
         for cluster in &clusters {
             if cluster.metadata.deletion_timestamp.is_none() {
-                Judge::new(input, &nodes, &pods.items, cluster).judge(&mut draft);
+                Judge::new(input, &nodes, &by_namespace.of(&cluster.metadata.namespace), cluster).judge(&mut draft);
             }
         }
     }

@@ -11,12 +11,12 @@ use super::super::{
     nodes_ready,
 };
 use crate::api::names::ANNOTATION_HOLD;
-use crate::api::{Finding, GateId};
+use crate::api::{Finding, GateId, SourceId};
 use crate::facts::Node;
 
 /// The answer for each input; none where the gate has to be asked for each.
 pub(super) fn check_each(gate: &GateSpec, nobody: &GateInput<'_>, inputs: &[GateInput<'_>]) -> Option<Vec<Finding>> {
-    let apart = standing_out(gate.id, nobody)?;
+    let apart = standing_out(gate, nobody)?;
     let workers = nobody.facts.nodes.good().filter(|node| is_plain(nobody, node));
     let plain: BTreeSet<&str> =
         workers.map(|node| node.metadata.name.as_str()).filter(|name| !apart.contains(name)).collect();
@@ -38,13 +38,13 @@ fn is_plain(nobody: &GateInput<'_>, node: &Node) -> bool {
 }
 
 /// The plain workers for which a gate may answer otherwise; too many cost time only.
-fn standing_out<'a>(gate: GateId, nobody: &'a GateInput<'a>) -> Option<BTreeSet<&'a str>> {
+fn standing_out<'a>(gate: &GateSpec, nobody: &'a GateInput<'a>) -> Option<BTreeSet<&'a str>> {
     let facts = nobody.facts;
     let nodes_that = |are: &dyn Fn(&Node) -> bool| -> BTreeSet<&'a str> {
         facts.nodes.good().filter(|node| are(node)).map(|node| node.metadata.name.as_str()).collect()
     };
     let runs = facts.maintenances.good();
-    Some(match gate {
+    Some(match gate.id {
         GateId::CorednsReplicas | GateId::CorednsHpa | GateId::Attachments | GateId::Upgrades => BTreeSet::new(),
         GateId::Control => nodes_that(&|node| node.metadata.annotations.contains_key(ANNOTATION_HOLD)),
         GateId::Window => runs
@@ -62,6 +62,19 @@ fn standing_out<'a>(gate: GateId, nobody: &'a GateInput<'a>) -> Option<BTreeSet<
         }
         GateId::NodesReady => nodes_ready::unwell(nobody),
         GateId::CorednsSpread => coredns_spread::standing_out(nobody),
+        GateId::Databases => {
+            let mut apart = BTreeSet::new();
+            for source in gate.reads {
+                let pods = match source {
+                    SourceId::Nodes | SourceId::CnpgClusters => continue,
+                    SourceId::CnpgPods => &facts.cnpg_pods,
+                    // It might tie a database to any node.
+                    _ => return None,
+                };
+                apart.extend(pods.good().filter_map(|pod| pod.node_name.as_deref()));
+            }
+            apart
+        }
         GateId::NetworkAgent => network_agent::standing_out(nobody),
         GateId::Backups => backups::standing_out(nobody),
         GateId::ControlPlane => {

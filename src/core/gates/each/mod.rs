@@ -59,7 +59,7 @@ impl<'a> Survey<'a> {
         }
         Survey { settings: &rest, ..*self }.one_by_one(facts, targets, &mut answers);
         for findings in &mut answers {
-            findings.sort_by_key(|finding| finding.gate);
+            findings.sort_by_key(|finding| GATES.iter().take_while(|gate| gate.id != finding.gate).count());
         }
         answers
     }

@@ -1,4 +1,4 @@
-//! Objects by the nodes whose answers they can change.
+//! Objects by the nodes whose answers they can change; namespaces do as well as nodes.
 
 use std::collections::BTreeMap;
 

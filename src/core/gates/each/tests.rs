@@ -106,6 +106,10 @@ const ROWS: &[(&str, fn(&mut World))] = &[
     ("a malformed pod", |w| w1(w, TargetPods)["spec"] = json!(1)),
     ("a mover", |w| w1(w, TargetPods)["metadata"]["labels"] = json!({"k8upjob": "true"})),
     ("a budget", |w| w.of(PodDisruptionBudgets).push(budget("web", 6, 6, 6))),
+    ("a database", |w| {
+        w.of(CnpgClusters).push(json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": {"instances": 1}, "status": {"currentPrimary": "db-1"}}));
+        w.of(CnpgPods).push(on("w1", pod("db-1")));
+    }),
     ("an only copy", |w| volume(w, "only", "w2", &["w1"])),
     ("degraded", |w| w.named(LonghornVolumes, "v")["status"]["robustness"] = json!("degraded")),
     ("engine v2", |w| w.named(LonghornVolumes, "v")["spec"]["dataEngine"] = json!("v2")),
