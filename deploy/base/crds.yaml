@@ -280,12 +280,35 @@ spec:
                         - wanted
                         type: object
                       type: array
+                    evidenceLeftOut:
+                      description: How many pieces of evidence were cut.
+                      format: int64
+                      nullable: true
+                      type: integer
                     gate:
                       description: Gate id.
                       type: string
                     message:
                       description: Sentence.
                       type: string
+                    outlook:
+                      description: What would end it.
+                      nullable: true
+                      properties:
+                        heals:
+                          description: "Whether that comes without a person: yes, perhaps or no."
+                          type: string
+                        needs:
+                          description: What would unblock it.
+                          type: string
+                        waitEnds:
+                          description: When the wait ends that it depends on. RFC 3339 UTC.
+                          nullable: true
+                          type: string
+                      required:
+                      - heals
+                      - needs
+                      type: object
                     reason:
                       description: Reason.
                       type: string
@@ -442,12 +465,35 @@ spec:
                         - wanted
                         type: object
                       type: array
+                    evidenceLeftOut:
+                      description: How many pieces of evidence were cut.
+                      format: int64
+                      nullable: true
+                      type: integer
                     gate:
                       description: Gate id.
                       type: string
                     message:
                       description: Sentence.
                       type: string
+                    outlook:
+                      description: What would end it.
+                      nullable: true
+                      properties:
+                        heals:
+                          description: "Whether that comes without a person: yes, perhaps or no."
+                          type: string
+                        needs:
+                          description: What would unblock it.
+                          type: string
+                        waitEnds:
+                          description: When the wait ends that it depends on. RFC 3339 UTC.
+                          nullable: true
+                          type: string
+                      required:
+                      - heals
+                      - needs
+                      type: object
                     reason:
                       description: Reason.
                       type: string
