@@ -83,7 +83,7 @@ const fn usual(reason: Reason) -> (Heals, &'static str) {
         Reason::Passed => (Yes, "nothing"),
         Reason::NotInstalled => (No, "the component, where the configuration says that it is"),
         Reason::NotAsked => (No, "a live cluster, or a dump that has this source"),
-        Reason::ObservationFailed => (Perhaps, "an answer of the API, with the right to read it; in a dump, the whole list"),
+        Reason::ObservationFailed => (Perhaps, "an answer of the API, with the right to read it (in a dump: the whole list)"),
         Reason::ObservationMalformed => (Perhaps, "the field in a form that can be understood"),
         Reason::ObservationStale => (Perhaps, "an API that answers in time, and a right clock"),
         Reason::Halted => (No, "the end of the halt (`maint unhalt`)"),

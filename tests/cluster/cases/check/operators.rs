@@ -121,6 +121,10 @@ async fn judge(cluster: &Cluster, client: &Client) -> Result<()> {
     cluster.namespace(NAMESPACE).await?;
     network_agents(client).await?;
     try_join_all(kinds().map(|spec| create(client, spec)).collect::<Vec<_>>()).await?;
+    // Without any setting Longhorn's kinds are taken for leftovers.
+    let setting = json!({ "apiVersion": "longhorn.io/v1beta2", "kind": "Setting",
+        "metadata": { "name": "auto-salvage" }, "value": "true" });
+    client.create(&format!("/apis/longhorn.io/v1beta2/namespaces/{}/settings", longhorn::NAMESPACE), &setting).await?;
     let waited = OPERATORS.iter().map(|operator| just_created(cluster, operator, &settings));
     let real: u64 = try_join_all(waited.collect::<Vec<_>>()).await?.into_iter().sum();
     println!("\nfigure operators.real_429 {real} answers");
