@@ -21,6 +21,8 @@ mod live;
 mod pictures;
 mod plan;
 mod post_check;
+#[cfg(target_os = "linux")]
+mod scale;
 mod sick;
 mod support;
 mod tidy;
