@@ -70,6 +70,11 @@ fn judge(question: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> Result
                 object.value["kind"] = kind.into();
                 objects.push((object.name(kind), value_of(object.value)));
             }
+            Item::Good(object) if question.namespace.is_some() && object.metadata.namespace.is_empty() => {
+                let evidence =
+                    Evidence::new(object.name(kind), "metadata.namespace", "missing", "a gate without `namespace`");
+                return Ok(vec![(Reason::ObservationMalformed, evidence)]);
+            }
             Item::Good(_) => {}
             Item::Malformed(bad) => {
                 let evidence =

@@ -228,6 +228,17 @@ impl CustomGate {
 }
 
 impl Question {
+    /// Whether something looks like the placeholder and is not replaced by the name alone: it would match no node, and a
+    /// gate that wants nothing on the node would hold for ever.
+    pub(super) fn misspells_the_node(mut self) -> bool {
+        let is_slip = |rest: &str| match rest.strip_prefix("node") {
+            Some(after) => after.starts_with(|next: char| next.is_ascii_alphanumeric() || next == '_'),
+            None => rest.trim_start_matches(['{', '(']).to_ascii_lowercase().starts_with("node"),
+        };
+        matches!(&self, Self::PromQl(query) if query.url.contains('$'))
+            || self.texts().iter().any(|text| text.split('$').skip(1).any(is_slip))
+    }
+
     /// The texts in which `$node` counts.
     fn texts(&mut self) -> Vec<&mut String> {
         match self {
@@ -235,6 +246,14 @@ impl Question {
             Self::PromQl(query) => vec![&mut query.query],
             Self::Http(probe) => vec![&mut probe.url, &mut probe.contains],
         }
+    }
+}
+
+impl Http {
+    /// Its URL without the query, which may hold a token.
+    #[must_use]
+    pub fn place(&self) -> &str {
+        self.url.split('?').next().unwrap_or_default()
     }
 }
 
@@ -256,8 +275,8 @@ impl fmt::Display for Question {
         match self {
             Self::Cel(cel) => write!(f, "`{}` of {}", cel.expression.trim(), cel.selection()),
             Self::PromQl(PromQl { url, query, expect }) => write!(f, "`{}` gives {expect} at {url}", query.trim()),
-            Self::Http(Http { url, status, contains }) if contains.is_empty() => write!(f, "{url} answers {status}"),
-            Self::Http(Http { url, status, contains }) => write!(f, "{url} answers {status} with `{contains}`"),
+            Self::Http(probe) if probe.contains.is_empty() => write!(f, "{} answers {}", probe.place(), probe.status),
+            Self::Http(probe) => write!(f, "{} answers {} with `{}`", probe.place(), probe.status, probe.contains),
         }
     }
 }

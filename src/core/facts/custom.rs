@@ -101,7 +101,7 @@ impl Http {
     /// Judges a response. Its body is never shown.
     #[must_use]
     pub fn answer(&self, status: u16, body: &[u8]) -> Answer {
-        let url = one_line(&self.url);
+        let url = one_line(self.place());
         let evidence = if status != self.status {
             Evidence::new(url, "status", status.to_string(), self.status.to_string())
         } else if !String::from_utf8_lossy(body).contains(&self.contains) {

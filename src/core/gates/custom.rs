@@ -9,7 +9,6 @@
 //! # Runbook
 //! `runbooks/CustomGate*.md`, `runbooks/operations/custom-gates.md`, and the gate's own text
 
-use super::reading::was_failing;
 use super::{Draft, GateInput, Read};
 use crate::api::{Evidence, Finding, Moment, Policy, Reason, SourceId, Status};
 use crate::config::custom::CustomGate;
@@ -88,7 +87,11 @@ fn fault(
     message: String,
     evidence: Evidence,
 ) {
-    if matches!(input.moment, Moment::Verify | Moment::Settle) && was_failing(input, gate.gate(), &evidence) {
+    // Whether another value is better or worse only the gate's author knows, so it has to be the very same.
+    let baseline = input.run.iter().flat_map(|run| &run.baseline).filter(|finding| finding.gate == gate.gate());
+    let same =
+        |old: &Evidence| (&old.object, &old.field, &old.value) == (&evidence.object, &evidence.field, &evidence.value);
+    if matches!(input.moment, Moment::Verify | Moment::Settle) && baseline.flat_map(|one| &one.evidence).any(same) {
         draft.warn(reason, format!("{message}; it was so before the run"), evidence);
     } else if reason == Reason::CustomGateFalse {
         draft.block(reason, message, evidence);
@@ -108,7 +111,7 @@ mod tests {
     use crate::facts::custom::Answer;
 
     fn case(more: &str, answer: Observation<Answer>) -> Case {
-        let text = format!("[[custom]]\nid = 'custom-a'\nhttp.url = 'http://$node/taints'\n{more}");
+        let text = format!("[[custom]]\nid = 'custom-a'\nhttp.url = 'http://$node/taints?token=secret'\n{more}");
         let mut case = Case { settings: Settings::parse(&text, "f").expect("settings"), ..Case::healthy() };
         case.facts.custom.insert((case.settings.custom[0].id, "worker2".to_owned()), answer);
         case
@@ -178,14 +181,22 @@ mod tests {
     }
 
     #[test]
+    fn another_number_than_before_is_not_excused() {
+        let of = |value| {
+            let value = vec![(Reason::CustomGateFalse, Evidence::new("a", "status", value, "200"))];
+            case("moments = ['start', 'settle']", Observation::Known { value, at: now() })
+        };
+        let run = Some(RunContext { baseline: found(&of("429")).into_iter().collect(), ..RunContext::default() });
+        assert_eq!(status(&Case { moment: Moment::Settle, run, ..of("500") }), Some(Status::Block));
+    }
+
+    #[test]
     fn a_block_has_its_runbook_and_says_when_it_may_be_our_own_doing() {
-        let mut both = case(
-            "moments = ['start', 'verify']\nrunbook = \"Ask Anna.\\nOr Ben.\"",
-            says(Reason::CustomGateFalse, "a"),
-        );
+        let mut both =
+            case("moments = ['start', 'verify']\nrunbook = \"Wait.\\nThen ask.\"", says(Reason::CustomGateFalse, "a"));
         assert_eq!(
             found(&both).expect("asked").message,
-            "does not hold: http://worker2/taints answers 200; runbook: Ask Anna"
+            "does not hold: http://worker2/taints answers 200; runbook: Wait"
         );
         both.moment = Moment::Verify;
         assert!(

@@ -21,6 +21,10 @@ pub(super) fn step(run: &mut Run<'_>) {
     }
     let findings = run.findings(Moment::Verify);
     run.keep_findings(&findings);
+    // Findings go with their phase, and this one has to reach the morning.
+    if let Some(moved) = findings.iter().find(|finding| finding.reason == crate::api::Reason::NodeAddressChanged) {
+        run.warn(&moved.message);
+    }
     note_matrix(run);
     settle::note_cordon(run, node);
     if let Some(word) = run.new_resume() {

@@ -50,7 +50,13 @@ impl Look {
         let gates = match asked {
             Some((Moment::Start | Moment::Settle, findings)) => {
                 let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
-                findings.iter().map(|finding| (finding.gate, GateLook::of(finding, now))).collect()
+                // A custom gate that names the node has another answer for each.
+                let per_node = |gate| settings.custom.iter().any(|one| one.gate() == gate && one.names_the_node());
+                findings
+                    .iter()
+                    .filter(|finding| !per_node(finding.gate))
+                    .map(|finding| (finding.gate, GateLook::of(finding, now)))
+                    .collect()
             }
             _ => BTreeMap::new(),
         };

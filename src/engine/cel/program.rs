@@ -106,7 +106,9 @@ fn equals<'c, 'v>(call: &mut FunctionContext<'c, 'v>) -> Result<CowVal<'c, 'v>, 
     let [left, right] = call.args.as_slice() else { return Err(ExecutionError::MissingArgumentOrTarget) };
     let types = [left.get_type().name(), right.get_type().name()];
     let numbers = types.iter().all(|name| ["int", "uint", "double"].contains(name));
-    if types[0] == types[1] || numbers || types.contains(&"null_type") {
+    // An optional is never null, not even an empty one.
+    let optional = [left, right].iter().any(|value| value.as_ref().downcast_ref::<CelOptional>().is_some());
+    if types[0] == types[1] || numbers || (types.contains(&"null_type") && !optional) {
         return Ok(CowVal::owned(CelBool::from(left == right)));
     }
     Err(ExecutionError::no_such_overload(EQUALS, types.map(str::to_owned).into()))

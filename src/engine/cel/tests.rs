@@ -43,6 +43,7 @@ fn true_false_absent_and_wrong_are_told_apart() {
         ("!objects.exists(o, o.status.failed)", absent),
         ("object.status.ready != '3'", wrong),
         ("object.status.conditions.all(c, c.status != false)", wrong),
+        ("object.status.?nope != null", wrong),
         ("object.status.ready", wrong),
         ("object + 1 > 0", wrong),
         ("1 / 0 == 1", wrong),
@@ -57,7 +58,9 @@ fn true_false_absent_and_wrong_are_told_apart() {
 fn neither_nothing_nor_a_part_is_all() {
     let all = question("objects.all(o, o.status.ready > 0)");
     assert_eq!(told(&all, 0), "CustomGateSelectorEmpty");
-    assert_eq!(told(&Cel { namespace: Some("other".to_owned()), ..all.clone() }, 2), "CustomGateSelectorEmpty");
+    assert_eq!(told(&Cel { name: Some("other".to_owned()), ..all.clone() }, 2), "CustomGateSelectorEmpty");
+    let of_no_namespace = Cel { namespace: Some("other".to_owned()), allow_empty: true, ..all.clone() };
+    assert_eq!(told(&of_no_namespace, 2), "ObservationMalformed");
     assert_eq!(told(&all, MAX_ITEMS), "holds");
     assert!(told(&all, MAX_ITEMS + 1).starts_with("more than 500 pods (v1)"));
     assert_eq!(told(&Cel { allow_empty: true, ..all }, 0), "holds");

@@ -40,12 +40,19 @@ impl HttpFetch {
     }
 }
 
+/// reqwest's own sentence says only that sending failed; refused, DNS or certificate is in the innermost cause.
+fn with_cause(error: reqwest::Error) -> String {
+    let error = error.without_url();
+    let cause = std::iter::successors(std::error::Error::source(&error), |cause| cause.source()).last();
+    cause.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
+}
+
 impl Fetch for HttpFetch {
     async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), String> {
-        let mut response = self.client()?.get(url).send().await.map_err(|error| error.without_url().to_string())?;
+        let mut response = self.client()?.get(url).send().await.map_err(with_cause)?;
         let status = response.status().as_u16();
         let mut body = Vec::new();
-        while let Some(chunk) = response.chunk().await.map_err(|error| error.without_url().to_string())? {
+        while let Some(chunk) = response.chunk().await.map_err(with_cause)? {
             body.extend_from_slice(&chunk);
             if body.len() > BODY_LIMIT {
                 return Err(format!("an answer of more than {} MiB", BODY_LIMIT / 1024 / 1024));

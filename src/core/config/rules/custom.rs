@@ -30,6 +30,9 @@ pub(super) fn gates(s: &Settings) -> Broken {
             ),
             ("runbook", too_long(&gate.runbook)),
         ];
+        let slip = gate.question().is_some_and(Question::misspells_the_node);
+        checks
+            .push(("id", wrong(slip, "has an unknown placeholder: write `$node`, as a word, and not in `promql.url`")));
         checks.extend(question(gate));
         broken.extend(checks.into_iter().filter_map(|(key, problem)| {
             Some((format!("custom.{index}.{key}").split('.').map(str::to_owned).collect(), problem?))
@@ -52,7 +55,7 @@ fn question(gate: &CustomGate) -> Checks {
             ("promql.query", source(&query.query)),
         ],
         Some(Question::Http(probe)) => {
-            let place = probe.url.split('?').next().unwrap_or_default();
+            let place = probe.place();
             vec![
                 ("http.url", too_long(&probe.url).or_else(|| source(place)).or_else(|| odd_url(place))),
                 ("http.status", wrong(!(200..600).contains(&probe.status), "is no status from 200 to 599")),
@@ -125,6 +128,9 @@ mod tests {
             (format!("{HTTP}[gates]\ncustom-b = 'off'"), "`gates.custom-b` is the id of no"),
             ("[[custom]]\nid = 'custom-a'".to_owned(), "wanted one of them"),
             (CEL.replace("true", &"x".repeat(4097)), "f:7:14: `custom[0].cel.expression` has 4097 bytes"),
+            (CEL.replace("true", "${node}"), "unknown placeholder"),
+            (CEL.replace("true", "$NODE"), "unknown placeholder"),
+            (CEL.replace("true", "$nodename"), "unknown placeholder"),
             (CEL.replace("pods", "secrets"), "names Secrets"),
             (CEL.replace("pods", "nodes/a/proxy"), "is no plural name"),
             (CEL.replace("v1", "../api/v1"), "f:4:15: `../api/v1` is no name"),

@@ -33,6 +33,12 @@ pub(super) fn judge<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
 
 fn one(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Database, pods: &[&Pod]) {
     let (object, all) = (format!("database {} in {}", database.pods, database.namespace), database.instances);
+    if pods.is_empty() && input.moment == Moment::Start {
+        // A slip in the labels would protect nothing, for ever.
+        let message = format!("{object} has no pod at all: is its entry under [[databases]] right?");
+        draft.unknown(Reason::DatabaseIncomplete, message, Evidence::new(&object, READY, "0", format!(">= {all}")));
+        return;
+    }
     let is_here = |pod: &&Pod| pod.node_name.as_deref() == Some(input.target);
     let ready = pods.iter().filter(|pod| pod.is_ready()).count();
     let goes_down = input.strategy == Strategy::Drain && pods.iter().all(|pod| is_here(pod) || !pod.is_ready());
@@ -102,7 +108,7 @@ mod tests {
             ("123", "13", Moment::Handover, Status::Pass, Status::Pass),
             ("123", "", Moment::Handover, Status::Pass, Status::Block),
             ("222", "", Moment::Handover, Status::Warn, Status::Warn),
-            ("", "", Moment::Handover, Status::Warn, Status::Warn),
+            ("", "", Moment::Handover, Status::Unknown, Status::Warn),
             ("123", "1x3", Moment::Settle, Status::Pass, Status::Block),
             ("12", "123", Moment::Settle, Status::Block, Status::Pass),
             ("13", "13", Moment::Settle, Status::Warn, Status::Warn),

@@ -92,3 +92,21 @@ fn a_record_that_is_deleted_in_flight_goes_only_when_its_end_is_told() {
     assert!(night.history.mail.iter().any(|(_, text)| text.starts_with("n1 is done")), "{:#?}", night.history.mail);
     assert_eq!((night.record, night.violations), (None, Vec::new()));
 }
+
+#[test]
+fn a_node_that_comes_back_with_another_address_is_told_at_the_end() {
+    fn set_address(inner: &mut Inner, address: &str) {
+        let second = serde_json::json!({"type": "InternalIP", "address": address});
+        inner.store.edit(&ObjectKey::node(TARGET), |node| node["status"]["addresses"][1] = second);
+    }
+    async fn script(stage: &Stage) {
+        stage.with(|_, inner, _| set_address(inner, "fd00::1"));
+        Person::new(stage, "person").asks("reboot", "pod", false).await;
+        stage.until_phase(&["Returning"]).await;
+        stage.with(|_, inner, _| set_address(inner, "fd00::2"));
+    }
+    let scenario = Scenario { script: |stage| Box::pin(script(stage)), ..scenario::WELL };
+    let night = night(&scenario, &Plan { seed: 1, ..Plan::default() });
+    let (_, last) = night.history.mail.last().expect("a message");
+    assert!(last.starts_with("n1 is done") && last.contains("fd00::2"), "{last}");
+}
