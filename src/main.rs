@@ -6,5 +6,5 @@ mod cli;
 async fn main() -> std::process::ExitCode {
     // One provider for every TLS connection of the process. It fails only if one is there already, which is as good.
     let _ = rustls::crypto::ring::default_provider().install_default();
-    cli::run().await.into()
+    Box::pin(cli::run()).await.into()
 }
