@@ -238,7 +238,7 @@ pub async fn run() -> Exit {
         Verb::Done(done) => done.run(&cli.common).await,
         Verb::Resume(resume) => resume.run(&cli.common).await,
         Verb::Cancel(cancel) => cancel.run(&cli.common).await,
-        Verb::Status => status::run(&cli.common).await,
+        Verb::Status => Box::pin(status::run(&cli.common)).await,
         Verb::Show(show) => show.run(&cli.common).await,
         Verb::History(history) => history.run(&cli.common).await,
         Verb::Report(report) => report.run(&cli.common).await,

@@ -40,11 +40,9 @@ impl HttpFetch {
     }
 }
 
-/// reqwest's own sentence says only that sending failed; refused, DNS or certificate is in the innermost cause.
+/// reqwest's own sentence says only that sending failed; refused, DNS or certificate is in its causes.
 fn with_cause(error: reqwest::Error) -> String {
-    let error = error.without_url();
-    let cause = std::iter::successors(std::error::Error::source(&error), |cause| cause.source()).last();
-    cause.map_or_else(|| error.to_string(), |cause| format!("{error}: {cause}"))
+    crate::deliver::causes(&error.without_url())
 }
 
 impl Fetch for HttpFetch {

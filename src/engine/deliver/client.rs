@@ -34,7 +34,7 @@ pub(super) fn client() -> Result<Client, String> {
 }
 
 /// An error and its causes. It may name the URL or a part of it: callers redact it.
-pub(super) fn causes(error: &dyn std::error::Error) -> String {
+pub(crate) fn causes(error: &dyn std::error::Error) -> String {
     let mut text = error.to_string();
     let mut cause = error.source();
     while let Some(error) = cause {

@@ -12,6 +12,7 @@ mod signature;
 #[cfg(test)]
 mod tests;
 
+pub(crate) use client::causes;
 pub use events::{EventCounts, EventPoster, Events, Tell};
 pub use lanes::{Delivery, Outcome, Post, deliver};
 pub use receiver::{Letter, Receiver, receivers, redacted};

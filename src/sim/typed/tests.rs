@@ -90,7 +90,7 @@ async fn every_source_says_what_the_real_client_says() {
     for (row, change) in rows {
         let (cluster, clock) = cluster();
         change(&mut cluster.lock());
-        let (typed, real) = observed(&cluster, &clock).await;
+        let (typed, real) = Box::pin(observed(&cluster, &clock)).await;
         assert_eq!(text(&typed), text(&real), "{row}");
     }
 }
@@ -128,7 +128,7 @@ fn seed_kured_and_our_pods(inner: &mut Inner) {
 async fn pods_of_kured_and_our_own_are_found_by_their_labels() {
     let (cluster, clock) = cluster();
     seed_kured_and_our_pods(&mut cluster.lock());
-    let (typed, real) = observed(&cluster, &clock).await;
+    let (typed, real) = Box::pin(observed(&cluster, &clock)).await;
     assert_eq!(text(&typed), text(&real));
     let kured: Vec<&str> = typed.kured_pods.good().map(|pod| pod.metadata.name.as_str()).collect();
     let own: Vec<&str> = typed.own_pods.good().map(|pod| pod.metadata.name.as_str()).collect();
