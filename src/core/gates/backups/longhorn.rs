@@ -25,7 +25,7 @@ const WORK: &[(&str, &str)] = &[
     ("bim-ds-controller", "makes a backing image of"),
 ];
 
-/// The volumes that something is at work on, by name, with the nodes of their replicas.
+/// The volumes by name, and of those that something is at work on the nodes of their replicas.
 struct Places<'a> {
     volumes: BTreeMap<&'a str, &'a Volume>,
     replicas: BTreeMap<&'a str, BTreeSet<&'a str>>,
@@ -41,11 +41,7 @@ pub(super) fn judge<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool
     let complete = facts.longhorn_volumes.known().is_some_and(|all| all.len() == volumes.len());
     let busy = volumes_at_work(facts);
     let mut places = Places {
-        volumes: volumes
-            .into_iter()
-            .map(|volume| (volume.metadata.name.as_str(), volume))
-            .filter(|(name, _)| busy.contains(name))
-            .collect(),
+        volumes: volumes.into_iter().map(|volume| (volume.metadata.name.as_str(), volume)).collect(),
         replicas: BTreeMap::new(),
         complete,
     };
