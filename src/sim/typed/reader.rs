@@ -65,6 +65,7 @@ fn read_error(spec: &SourceSpec, refusal: &Refusal) -> ReadError {
     match code {
         401 | 403 => ReadError::Forbidden(text),
         410 => ReadError::Expired(text),
+        429 if text.contains("storage is (re)initializing") => ReadError::Starting(text),
         _ => ReadError::Server(text),
     }
 }
