@@ -16,6 +16,8 @@ pub struct Step {
     pub number: u64,
     /// When.
     pub at: Timestamp,
+    /// When it was sent: earlier, where it was held up on its way.
+    pub sent: Timestamp,
     /// Who; acts of the cluster's own parts are `world`.
     pub client: String,
     /// Verb as authorization has it; `act` for the world.
@@ -66,6 +68,7 @@ impl Step {
         Self {
             number: 0,
             at,
+            sent: at,
             client: client.to_owned(),
             verb: "act",
             path: String::new(),
@@ -123,6 +126,11 @@ impl Trace {
         if self.keep {
             self.steps.push(step);
         }
+    }
+
+    /// Says of the steps from this index on when they were sent.
+    pub fn sent(&mut self, from: usize, at: Timestamp) {
+        self.steps.iter_mut().skip(from).for_each(|step| step.sent = at);
     }
 
     /// Lets the hash grow by a read that leaves no step.

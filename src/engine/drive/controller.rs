@@ -159,7 +159,7 @@ where
             if running.contains_key(&name) || self.is_over(record) {
                 continue;
             }
-            let wake = Arc::new(Notify::new());
+            let (wake, evictions) = (Arc::new(Notify::new()), Evictions::default());
             let driver = Driver {
                 name: name.clone(),
                 ports: Arc::clone(&self.ports),
@@ -172,7 +172,7 @@ where
                 outbox: Outbox::new(Arc::clone(&self.courier), name.clone(), Arc::clone(&wake)),
                 seat: self.seat.clone(),
                 herald: Herald::new(self.aside.clone()),
-                evictions: Evictions::default(),
+                evictions: evictions.clone(),
                 pods: Pods::new(self.watches.clone(), record.spec.node_name.clone()),
                 nudges: Nudges::default(),
                 fresh: None,
@@ -185,7 +185,7 @@ where
                 over.notify_one();
                 end
             });
-            let watching = self.watch_node(&record.spec.node_name, Arc::clone(&wake));
+            let watching = self.watch_node(&record.spec.node_name, Arc::clone(&wake), evictions);
             running.insert(name, Running { wake, handle, watching });
         }
     }
@@ -245,7 +245,7 @@ where
         })
     }
 
-    fn watch_node(&self, node: &str, wake: Arc<Notify>) -> Option<JoinHandle<Option<()>>> {
+    fn watch_node(&self, node: &str, wake: Arc<Notify>, evictions: Evictions) -> Option<JoinHandle<Option<()>>> {
         let watches = self.watches.clone()?;
         let clock = self.env.clock.clone();
         let node = Watched::Node(node.to_owned());
@@ -253,9 +253,13 @@ where
             let mut known = None;
             watch(&*watches, &clock, &node, |changed| {
                 let Changed { uid, gone, asked, annotations, node, .. } = changed;
+                let cordoned = node.unschedulable && !gone;
                 let seen = Some((uid, gone, asked, annotations, node));
                 if known != seen {
                     known = seen;
+                    if !cordoned {
+                        evictions.withdraw();
+                    }
                     wake.notify_one();
                 }
             })

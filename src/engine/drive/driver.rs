@@ -183,6 +183,7 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
 
     async fn turn(&mut self, look: Look, last_write: &mut Option<Instant>) -> Turn {
         self.nudges.begin();
+        self.evictions.begin();
         let record = match self.ports.records.get(&self.name).await {
             Ok(Some(record)) => record,
             Ok(None) => return Turn::End(DriverEnd::Gone),

@@ -52,6 +52,8 @@ struct State {
     until: Option<Instant>,
     /// Before then nothing is sent at all: the API server sheds load.
     not_before: Option<Instant>,
+    /// The cordon was seen gone since the present look began.
+    withdrawn: bool,
     /// On their way, by uid.
     in_flight: BTreeMap<String, Lane>,
     /// When an eviction last came to nothing, by uid.
@@ -83,11 +85,24 @@ impl Evictions {
         let mut state = self.lock();
         state.refused.retain(|_, at| now.duration_since(*at) < AGAIN);
         let wanted = |one: &&Eviction| !state.in_flight.contains_key(&one.uid) && !state.refused.contains_key(&one.uid);
-        let paused = state.not_before.is_some_and(|until| now < until);
+        let paused = state.withdrawn || state.not_before.is_some_and(|until| now < until);
         state.queue = if paused { VecDeque::new() } else { evictions.iter().filter(wanted).cloned().collect() };
         state.until = Some(until);
         drop(state);
         self.0.asked.notify_one();
+    }
+
+    /// The cordon is gone: nothing more is sent that rests on a look from before now, also where that look, or the write of
+    /// its record, is still under way.
+    pub(super) fn withdraw(&self) {
+        let mut state = self.lock();
+        state.withdrawn = true;
+        state.queue.clear();
+    }
+
+    /// A look begins: it sees for itself what was withdrawn for.
+    pub(super) fn begin(&self) {
+        self.lock().withdrawn = false;
     }
 
     /// What the API answered, and what it did not answer yet.

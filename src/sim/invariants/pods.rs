@@ -43,7 +43,8 @@ fn budgets<'a>(objects: &'a Objects, pod: &'a Value) -> impl Iterator<Item = (&'
 }
 
 /// How old the look may be that an eviction rests on: no request can name the node's state beside the pod's uid, so that
-/// who takes our cordon off between look and eviction comes too late for that one.
+/// who takes our cordon off between look and eviction comes too late for that one. It counts when it is sent: what is on
+/// the wire cannot be called back.
 const LOOK_AND_EVICT: SignedDuration = SignedDuration::from_secs(1);
 
 /// The node is cordoned, and by us.
@@ -142,7 +143,8 @@ pub fn only_evictions_that_are_ours(rules: &Rules, history: &History) -> Vec<Vio
         }
         // What was refused has hit nobody.
         let taken = step.changes.iter().any(|change| change.key.resource.resource == "pods");
-        let just_lost = |name: &str| lost_at.get(name).is_some_and(|at| step.at.duration_since(*at) <= LOOK_AND_EVICT);
+        let just_lost =
+            |name: &str| lost_at.get(name).is_some_and(|at| step.sent.duration_since(*at) <= LOOK_AND_EVICT);
         if let Some(why) = pod(objects, step).filter(|_| taken).and_then(|pod| unlawful(objects, pod, &uid, just_lost))
         {
             bad(why);

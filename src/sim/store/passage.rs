@@ -113,8 +113,12 @@ impl Passage<'_> {
         match fault {
             None | Some(Fault::StopAnswered) => Ok(self.serve(asked)),
             Some(Fault::Delay(delay)) => {
+                let sent = self.now();
                 crate::clock::sleep(delay).await;
-                Ok(self.serve(asked))
+                let steps = self.cluster.lock().trace.steps().len();
+                let answer = self.serve(asked);
+                self.cluster.lock().trace.sent(steps, sent);
+                Ok(answer)
             }
             Some(Fault::Freeze) => {
                 self.cluster.lock().faults.freeze(self.client);

@@ -34,6 +34,8 @@ const CORPUS: &[(Family, u64, &str)] = &[
     (Family::Rounds, 159, "the same, after one back-out"),
     (Family::Rounds, 130, "a deleted record took its last message with it"),
     (Family::Rounds, 246, "the same"),
+    (Family::Rounds, 386, "pods were evicted seconds after the Node was replaced"),
+    (Family::Rounds, 607, "the same after a person's uncordon"),
 ];
 
 #[test]

@@ -110,3 +110,17 @@ fn a_node_that_comes_back_with_another_address_is_told_at_the_end() {
     let (_, last) = night.history.mail.last().expect("a message");
     assert!(last.starts_with("n1 is done") && last.contains("fd00::2"), "{last}");
 }
+
+#[test]
+fn nobody_is_evicted_where_the_cordon_goes_while_the_plan_is_written() {
+    async fn script(stage: &Stage) {
+        let person = Person::new(stage, "person");
+        person.asks("reboot", "pod", false).await;
+        stage.until_phase(&["Draining"]).await;
+        person.cordons(TARGET, false).await;
+    }
+    let scenario = Scenario { script: |stage| Box::pin(script(stage)), ..scenario::WELL };
+    let night = night(&scenario, &Plan { seed: 1, ..Plan::default() });
+    assert!(night.story().contains("pods to evict"), "the drain was decided: {}", night.story());
+    assert_eq!((night.end.outcome.as_str(), night.end.evicted.len()), ("CordonRemoved", 0), "{}", night.story());
+}
