@@ -24,7 +24,7 @@ use std::pin::Pin;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use anyhow::{Result, anyhow};
+use anyhow::{Context, Result, anyhow};
 use libtest_mimic::{Arguments, Failed, Trial};
 
 use drain::cell::Cell;
@@ -61,12 +61,9 @@ fn trial(cluster: &Shared, name: String, reset: bool, run: impl Fn(Arc<Cluster>)
                 .await
                 .unwrap_or_else(|_| Err(anyhow!("limit `{}` of {} s reached", CELL.name, CELL.length.as_secs())))
         });
-        answer.flatten().map_err(|error| Failed::from(format!("{error:#}")))?;
-        if reset {
-            let again = cluster.clone();
-            let reset = cluster.run_inside(async move { again.reset().await });
-            reset.flatten().map_err(|error| Failed::from(format!("reset: {error:#}")))?;
-        }
-        Ok(())
+        // Also after a failure: else the next trial takes the holder of an old Lease for its leader.
+        let again = cluster.clone();
+        let reset = if reset { cluster.run_inside(async move { again.reset().await }).flatten() } else { Ok(()) };
+        answer.flatten().and(reset.context("reset")).map_err(|error| Failed::from(format!("{error:#}")))
     })
 }

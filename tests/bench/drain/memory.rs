@@ -36,6 +36,7 @@ pub async fn large_cluster(cluster: Arc<Cluster>) -> Result<()> {
     let (before, cpu) = (resident(id, "VmRSS")?, cpu::of_process(id)?);
     let drained = drain(&cluster, &maint, &workload, Side::Maint).await?;
     let cpu = cpu::of_process(id)? - cpu;
+    ensure!(leader_id(&maint).await? == id, "another replica leads now");
     println!("\n{}", profile(cell, Side::Maint, &drained));
     println!("figure drain.250of10000.maint {:.2} s", drained.drain());
     println!("figure drain.250of10000.rss_mib {:.1} MiB", resident(id, "VmHWM")?);

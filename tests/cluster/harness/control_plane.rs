@@ -337,6 +337,8 @@ impl ControlPlane {
             "--enable-admission-plugins=NodeRestriction".to_string(),
             format!("--egress-selector-config-file={}", self.file(&format!("egress{i}.yaml"))),
             format!("--audit-policy-file={}", self.file("audit.yaml")),
+            // In MB. Else it is rotated at 100, in the middle of a long run, and only one file is read.
+            "--audit-log-maxsize=10000".to_string(),
             format!("--audit-log-path={}", audit::path(self.run.path(), i).display()),
         ]
     }
