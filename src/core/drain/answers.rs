@@ -54,10 +54,12 @@ pub struct Answers {
 struct Told {
     answered: Answered,
     times: u32,
+    /// How often each category came at all: failures that take turns must not reset each other's wait.
+    in_all: BTreeMap<&'static str, u32>,
     number: u64,
 }
 
-/// How long the `times`th answer in a row holds: doubled each time, up to a limit.
+/// How long the `times`th answer holds: doubled each time, up to a limit.
 fn hold(pace: Pace, times: u32) -> SignedDuration {
     let factor = 1_i64.checked_shl(times.saturating_sub(1).min(20)).unwrap_or(1);
     SignedDuration::from_millis(pace.0.saturating_mul(factor).min(pace.1))
@@ -97,7 +99,9 @@ impl Answers {
         let told = |known: Option<&Told>| {
             let same = known.filter(|known| known.answered.answer.category() == answer.category());
             let times = same.map_or(1, |known| known.times.saturating_add(1));
-            Told { answered: answered.clone(), times, number: self.count }
+            let mut in_all = known.map(|known| known.in_all.clone()).unwrap_or_default();
+            in_all.entry(answer.category()).and_modify(|count| *count = count.saturating_add(1)).or_insert(1);
+            Told { answered: answered.clone(), times, in_all, number: self.count }
         };
         match answer {
             Answer::RefusedByBudget { .. } => {
@@ -222,7 +226,7 @@ impl Answers {
         let told = self.pods.get(uid)?;
         let Answered { answer, at, .. } = &told.answered;
         let failed = |lead: &str, message: &str, pace: Pace| {
-            let until = *at + hold(pace, told.times);
+            let until = *at + hold(pace, told.in_all.get(answer.category()).copied().unwrap_or(1));
             let wait = Wait::Failed { lead: lead.to_owned(), message: message.to_owned(), until };
             (now < until && !planted::is(Bug::AsksAgainAtOnce)).then_some(wait)
         };

@@ -112,9 +112,10 @@ fn excused(wrong: &str, night: &Night) -> bool {
     let befell = |kind| night.befell.iter().any(|(_, what)| *what == kind);
     // A boot that nobody asked for is not the run's, and the mark of a proof is of the boot before it.
     let boots = wrong == "booted twice" || wrong.starts_with("proven");
-    // A hold can come between the decision to cordon and the cordon, which then is not made, and that is said.
-    let uncordoned = || night.story().contains("it is not cordoned");
-    let cordon = wrong.starts_with("the cordon") && befell(FaultKind::Holds) && uncordoned();
+    // A hold can come between the decision to cordon and the cordon, which then is not made; or during a back-out for
+    // another reason, whose cordon then stays. Either has to be said.
+    let said = if night.end.unschedulable { "stays cordoned, since it is on hold" } else { "it is not cordoned" };
+    let cordon = wrong.starts_with("the cordon") && befell(FaultKind::Holds) && night.story().contains(said);
     boots && befell(FaultKind::RebootsUnasked) || cordon
 }
 

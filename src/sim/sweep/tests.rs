@@ -26,6 +26,8 @@ fn nights_of_all_families_break_nothing_and_meet_every_kind() {
 /// Nights that once went wrong, and how. A seed stays its night only while the service sends the same requests, so each bug
 /// has a test of its own as well.
 const CORPUS: &[(Family, u64, &str)] = &[
+    (Family::Plain, 8102, "the judge did not know that a hold keeps the cordon of a cancelled run"),
+    (Family::Drains, 6417, "failures that took turns reset the wait before the next eviction"),
     (Family::Kured, 90, "it did not come to rest"),
     (Family::Kured, 514, "a cordon that stayed for a hold was not told"),
     (Family::Kured, 1564, "kured dropped our mark from its list of locks, and our entries stayed"),

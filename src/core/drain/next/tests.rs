@@ -230,6 +230,18 @@ fn waits_grow_while_the_answer_stays_the_same() {
 }
 
 #[test]
+fn waits_grow_where_failures_take_turns() {
+    let (cluster, mut answers) = (cluster(vec![web("a")], vec![]), Answers::default());
+    let found = decide(&cluster, &answers, 0);
+    for _ in 0..6 {
+        answers.note(answered(&found, "a", Answer::UidConflict, 0));
+        answers.note(answered(&found, "a", Answer::Transient { message: "no".to_owned() }, 0));
+    }
+    assert!(decide(&cluster, &answers, 4).send.is_empty());
+    assert_eq!(told(&decide(&cluster, &answers, 5)), "[a] ");
+}
+
+#[test]
 fn after_a_refusal_the_lane_waits_until_its_budget_changes() {
     let refused = Answer::RefusedByBudget {
         budget: Some("web".to_owned()),

@@ -46,8 +46,8 @@ impl Chaos {
         flags.lock_ttl = [0, 0, 0, 0, 90, 1800].map(seconds)[one_of(6)];
         flags.annotate_nodes = one_of(5) > 0;
         let lock = mischief::lock_before(one_of(12));
-        // About a third of all kinds; oftener the one that needs a go in the midst of trouble.
-        let thirds = |kind| if kind == Mischief::LockWrite { 2 } else { 1 };
+        // About a third of all kinds; oftener those that need a go in the midst of trouble.
+        let thirds = |kind| if matches!(kind, Mischief::LockWrite | Mischief::KillHolder) { 2 } else { 1 };
         let kinds: Vec<Mischief> = mischief::ALL.iter().copied().filter(|kind| one_of(3) < thirds(*kind)).collect();
         let tidies = one_of(2) == 0;
         let chances = Chances::drawn(4, || [0, 0, 1, 3, 8][one_of(5)]);
