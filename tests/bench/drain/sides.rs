@@ -88,6 +88,8 @@ fn is_within(entry: &Entry, from: f64, until: f64) -> bool {
 pub async fn service(cluster: &Arc<Cluster>) -> Result<Maint> {
     let scope = format!("[scopes.{SCOPE}]\nstrategy = \"drain\"\nreboots = false\n");
     let mut maint = Maint::install_with(cluster, &RUN, &scope).await?;
+    // Else no run is ever done: each would go on trying to deliver, and count in the figures of all later ones.
+    maint.drop_dead_receiver(&scope)?;
     maint.start(REPLICAS[0], 1)?;
     maint.wait_leader(REPLICAS[0]).await?;
     maint.start(REPLICAS[1], 3)?;

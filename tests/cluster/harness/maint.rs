@@ -105,6 +105,12 @@ impl Maint {
         fs::write(&self.config, text).with_context(|| format!("cannot write {}", self.config.display()))
     }
 
+    /// Writes the settings anew without the receiver that never answers, which is their last table.
+    pub fn drop_dead_receiver(&mut self, top: &str) -> Result<()> {
+        self.tables.truncate(self.tables.rfind("[[notify.webhook]]\nname = \"dead\"").context("no dead receiver")?);
+        self.write_settings(top)
+    }
+
     /// Changes a time of the table `[run]` and writes the settings anew.
     pub fn set_run(&mut self, key: &str, seconds: u64, top: &str) -> Result<()> {
         let of_key = |line: &&str| line.split(" = ").next() == Some(key);
