@@ -104,7 +104,10 @@ const ROWS: &[(&str, fn(&mut World))] = &[
     ("agents need it", |w| w.named(DaemonSets, "cilium")["spec"]["template"]["spec"]["containers"][0]["env"] = json!([{"name": "KUBERNETES_SERVICE_HOST", "value": "10.0.1.1"}])),
     ("a bare pod", |w| w1(w, TargetPods)["metadata"]["ownerReferences"] = json!([])),
     ("a malformed pod", |w| w1(w, TargetPods)["spec"] = json!(1)),
-    ("a mover", |w| w1(w, TargetPods)["metadata"]["labels"] = json!({"k8upjob": "true"})),
+    ("a mover", |w| {
+        w1(w, TargetPods)["metadata"]["labels"] = json!({"k8upjob": "true"});
+        w1(w, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("Job");
+    }),
     ("a budget", |w| w.of(PodDisruptionBudgets).push(budget("web", 6, 6, 6))),
     ("a database", |w| {
         w.of(CnpgClusters).push(json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": {"instances": 1}, "status": {"currentPrimary": "db-1"}}));
