@@ -24,7 +24,7 @@ use crate::random::{FNV_OFFSET, fnv1a};
 /// From the end of a process to the next one in its place.
 const RESTART: Duration = Duration::from_secs(10);
 /// How long a frozen process stays so: longer than its lease, and long enough for a successor to write.
-const FROZEN: Duration = Duration::from_secs(75);
+pub(super) const FROZEN: Duration = Duration::from_secs(75);
 
 /// The address of the receiver, which is a secret. Nobody listens there.
 const ADDRESS: &str = "https://hooks.example/services/T0/B0/w9QmXy2LkP";

@@ -38,6 +38,7 @@ const CORPUS: &[(Family, u64, &str)] = &[
     (Family::Rounds, 246, "the same"),
     (Family::Rounds, 386, "pods were evicted seconds after the Node was replaced"),
     (Family::Rounds, 607, "the same after a person's uncordon"),
+    (Family::Rounds, 1_173_450_934_509, "a leader was asked for while both replicas were still frozen"),
 ];
 
 #[test]

@@ -19,18 +19,20 @@ use serde_json::Value;
 pub use end::Round;
 pub use shape::{Shape, Wish};
 
-use super::{Plan, REPLICAS, Shell, Stage, begin};
+use super::{Plan, REPLICAS, Shell, Stage, begin, replica};
 use crate::clock::{Clock, sleep};
 use crate::faults::Faults;
 use crate::invariants::views::{in_flight, phase};
 use crate::store::http::Cluster;
-use crate::store::object;
+use crate::store::{ObjectKey, object};
 use crate::world;
 
 /// Until then volumes are attached, the database has a primary, and there are metrics.
 const WARM_UP: Duration = Duration::from_secs(50);
 /// A round that is not over by then has failed.
 const LIMIT: Duration = Duration::from_secs(3600);
+/// Twice the default duration of the Lease.
+const TWO_LEASES: Duration = Duration::from_secs(60);
 /// How often people look.
 const LOOK: Duration = Duration::from_secs(3);
 
@@ -51,6 +53,7 @@ pub async fn play(shell: Shell, shape: &Shape, plan: &Plan) -> Round {
                 never = duty.works() => match never {},
             }
             duty.mends().await;
+            let_replicas_thaw(&stage).await;
         };
         tokio::select! {
             biased;
@@ -65,6 +68,16 @@ pub async fn play(shell: Shell, shape: &Shape, plan: &Plan) -> Round {
         () = sleep(LIMIT) => {}
     }
     Round::of(&stage, shape, initial)
+}
+
+/// All may be done while the last trouble still holds both replicas frozen. Somebody has to lead two durations of the Lease
+/// after that is over, not before.
+async fn let_replicas_thaw(stage: &Stage) {
+    let lease = stage.object(&ObjectKey::new("coordination.k8s.io", "leases", "maint", "maint"));
+    let renewed = lease.and_then(|lease| object::time(&lease, "/spec/renewTime"));
+    if renewed.is_none_or(|at| at + TWO_LEASES < stage.cluster.clock().now()) {
+        sleep(replica::FROZEN + TWO_LEASES).await;
+    }
 }
 
 /// All records that there are.
