@@ -92,6 +92,8 @@ impl Right {
     pub const HOLD: Self = Self { verb: "patch", resource: "nodes" };
     /// Reading reports.
     pub const REPORTS: Self = Self { verb: "list", resource: "maintenancereports.maint.dev" };
+    /// Accepting a post-check.
+    pub const ACCEPT: Self = Self { verb: "patch", resource: "maintenancereports.maint.dev" };
     /// Taking somebody out of kured's lock.
     pub const LOCK: Self = Self { verb: "patch", resource: "daemonsets.apps" };
     /// Reading kured's DaemonSet.

@@ -183,7 +183,7 @@ enum Verb {
     Show(show::Show),
     /// The last records, newest first
     History(history::History),
-    /// What came of a window: who was maintained, who waits and why
+    /// What came of a window, of the service's post-check, or of its sweep
     Report(report::Report),
     /// Whether unattended runs may start now, and when next. Asks no cluster
     Windows(windows::Windows),

@@ -1,10 +1,14 @@
-//! `maint report [NAME]`: what came of a window.
+//! `maint report [NAME]`: what came of a window, of the service's post-check, or of its sweep.
 
 use clap::Args;
 use maint_core::api::record::MaintenanceReport;
+use maint_core::api::{Acceptance, ReportKind};
+use maint_core::gates::Verdict;
+use maint_core::monitor::{acceptance, is_ours, verdict_of};
+use maint_core::plan::stamp;
 use maint_core::report::{ReportDocument, WindowVerdict, report_text};
 
-use super::cluster::{Session, tell_left_out};
+use super::cluster::{Right, Session, Who, explain, not_now, tell_left_out};
 use super::{Common, Exit, Failure, Output, terminal};
 
 /// Names that an error spells out.
@@ -13,12 +17,17 @@ const NAMES_IN_AN_ERROR: usize = 10;
 /// Arguments of `report`.
 #[derive(Debug, Args)]
 pub struct Report {
-    /// The report; without a name the latest one of a window
+    /// The report, or `post-check` or `sweep` for the latest of that kind; without a name the latest of a window
     name: Option<String>,
+    /// Let runs start although this post-check is not clear, until something else comes back; every gate is still asked
+    #[arg(long, value_name = "WHY", requires = "name")]
+    accept: Option<String>,
+    #[command(flatten)]
+    who: Who,
 }
 
 impl Report {
-    /// Runs it: 0, 5 if a person is needed, 4 if there is no verdict that can be understood.
+    /// Runs it: 0, 3 if something is broken, 5 if a run needs a person, 4 if there is no verdict that can be understood.
     ///
     /// # Errors
     /// If there is no such report, or they cannot be read.
@@ -26,30 +35,43 @@ impl Report {
         let session = Session::open(common).await?;
         let (reports, odd) = session.reports().await?;
         tell_left_out(&odd)?;
-        let report = match self.choose(reports) {
+        let mut report = match self.choose(reports) {
             // The one that is meant may be among those.
             Err(failure) if !odd.is_empty() => return Err(Failure { exit: Exit::Unknown, ..failure }.into()),
             chosen => chosen?,
         };
+        if let Some(reason) = &self.accept {
+            report = accept(&session, &report, self.who.name()?, reason).await?;
+        }
         match common.output {
             Output::Text => terminal::data(&report_text(&report, common.paint(), session.now()))?,
             Output::Json => terminal::json(&ReportDocument::new(&report, session.now()))?,
         }
+        if self.accept.is_some() {
+            return Ok(Exit::Fine);
+        }
+        // A newer one may be among those that cannot be understood.
+        let is_sure = odd.is_empty() || self.name == report.metadata.name;
+        if is_ours(&report) {
+            let verdict = verdict_of(&report).filter(|verdict| is_sure || *verdict != Verdict::Clear);
+            return Ok(verdict.map_or(Exit::Unknown, Exit::from));
+        }
         Ok(match report.status.as_ref().map(|status| status.verdict.parse()) {
             Some(Ok(WindowVerdict::Attention)) => Exit::PersonNeeded,
-            // A newer one may be among those that cannot be understood.
-            Some(Ok(_)) if odd.is_empty() || self.name.is_some() => Exit::Fine,
+            Some(Ok(_)) if is_sure => Exit::Fine,
             // Not made yet, or a verdict that this version does not know.
             Some(_) | None => Exit::Unknown,
         })
     }
 
     fn choose(&self, mut reports: Vec<MaintenanceReport>) -> Result<MaintenanceReport, Failure> {
-        reports.sort_by_key(|report| report.metadata.creation_timestamp.as_ref().map(|time| time.0));
+        // One that is open is the latest, whatever the clocks said.
+        let is_open = |report: &MaintenanceReport| is_ours(report) && verdict_of(report) != Some(Verdict::Clear);
+        reports.sort_by_key(|report| (is_open(report), report.metadata.creation_timestamp.as_ref().map(|time| time.0)));
         let name = |report: &MaintenanceReport| report.metadata.name.clone().unwrap_or_default();
         let newest: Vec<String> = reports.iter().rev().take(NAMES_IN_AN_ERROR).map(name).collect();
         let wanted = |report: &MaintenanceReport| match &self.name {
-            Some(wanted) => name(report) == *wanted,
+            Some(wanted) => name(report) == *wanted || report.spec.kind == *wanted,
             None => report.spec.window.is_some(),
         };
         reports.into_iter().rfind(wanted).ok_or_else(|| match &self.name {
@@ -62,4 +84,25 @@ impl Report {
             ),
         })
     }
+}
+
+async fn accept(
+    session: &Session,
+    report: &MaintenanceReport,
+    by: String,
+    reason: &str,
+) -> anyhow::Result<MaintenanceReport> {
+    let name = report.metadata.name.as_deref().unwrap_or_default();
+    if reason.trim().is_empty() {
+        return Err(Failure::usage("--accept is empty: say why, for whoever finds it").into());
+    }
+    if report.spec.kind != ReportKind::PostCheck.as_str() || verdict_of(report) == Some(Verdict::Clear) {
+        return Err(not_now(format!("{name} stops no run: there is nothing to accept")));
+    }
+    let word = Acceptance { by, at: stamp(session.now()), reason: reason.to_owned(), round: report.round() };
+    let written = session.requests.accept(name, &word).await.map_err(|error| explain(error, Right::ACCEPT))?;
+    if acceptance(&written).is_none() {
+        return Err(not_now(format!("{name} began anew meanwhile, and is not accepted: look at maint report {name}")));
+    }
+    Ok(written)
 }

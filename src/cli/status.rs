@@ -10,14 +10,20 @@ use maint_engine::execute::WriteError;
 use super::cluster::{Right, Session, explain};
 use super::{Common, Exit, Output, terminal};
 
-/// Runs the verb: 0, 5 if a run is held, 4 if a part could not be read.
+/// Runs the verb: 0, 5 if a run is held, 3 if a post-check is red or a pair broken, 4 if a part could not be read.
 ///
 /// # Errors
 /// If the cluster cannot be asked at all, or does not know maint's records.
 pub async fn run(common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open(common).await?;
     let (facts, lease, listed) = tokio::join!(
-        session.facts(&[SourceId::Nodes, SourceId::ConfigMaps, SourceId::Maintenances, SourceId::DaemonSets]),
+        session.facts(&[
+            SourceId::Nodes,
+            SourceId::ConfigMaps,
+            SourceId::Maintenances,
+            SourceId::MaintenanceReports,
+            SourceId::DaemonSets
+        ]),
         session.lease(),
         session.records.list(false)
     );
@@ -55,6 +61,7 @@ pub async fn run(common: &Common) -> anyhow::Result<Exit> {
     Ok(match report.verdict {
         StatusVerdict::Fine => Exit::Fine,
         StatusVerdict::Unknown => Exit::Unknown,
+        StatusVerdict::Broken => Exit::Blocked,
         StatusVerdict::Held => Exit::PersonNeeded,
     })
 }

@@ -4,7 +4,7 @@
 //! dependency list of this package is the wall: it has neither a runtime nor a client.
 //!
 //! Data flows `facts -> gates -> plan -> report`; `api` holds every name that is a contract with the outside;
-//! `state` is what the leader remembers in the cluster.
+//! `state` is what the leader remembers in the cluster, `monitor` what it looks at between runs.
 
 pub mod api;
 pub mod config;
@@ -15,6 +15,7 @@ pub mod facts;
 pub mod gates;
 pub mod kured;
 pub mod matrix;
+pub mod monitor;
 pub mod network;
 pub mod plan;
 pub mod planted;

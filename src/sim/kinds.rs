@@ -128,6 +128,7 @@ kinds! {
     NeverBack, "never-back", "a node stays down after its reboot until somebody comes", [Rounds];
     SameBoot, "same-boot", "the reboot command ends well, and the node does not reboot", [Rounds];
     BootsTwice, "boots-twice", "a node that is back boots once more", [Rounds];
+    PowerCut, "power-cut", "every node and the service lose their power at once", [Rounds];
     K3sRestarts, "k3s-restarts", "k3s restarts on a node: kubelet and API server go, containers stay", [Rounds];
     NodeReplaced, "node-replaced", "the Node object of a run is deleted, and its kubelet registers anew", [Rounds];
     CopyFails, "copy-fails", "a copy of a volume fails and is rebuilt", [Rounds];

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::gate::names;
+use super::record::{EvidenceRecord, FindingRecord};
 use super::{GateId, Outlook, Reason};
 use crate::planted::{self, Bug};
 
@@ -46,6 +47,27 @@ impl Evidence {
         wanted: impl Into<String>,
     ) -> Self {
         Self { object: object.into(), field: field.into(), value: value.into(), wanted: wanted.into() }
+    }
+}
+
+impl From<&EvidenceRecord> for Evidence {
+    fn from(kept: &EvidenceRecord) -> Self {
+        Self::new(&kept.object, &kept.field, &kept.value, &kept.wanted)
+    }
+}
+
+impl From<&Evidence> for EvidenceRecord {
+    fn from(evidence: &Evidence) -> Self {
+        let Evidence { object, field, value, wanted } = evidence.clone();
+        Self { object, field, value, wanted }
+    }
+}
+
+impl FindingRecord {
+    /// Whether it blocks or is unknown.
+    #[must_use]
+    pub fn stops(&self) -> bool {
+        matches!(self.status.parse(), Ok(Status::Block | Status::Unknown))
     }
 }
 

@@ -2,6 +2,7 @@
 //!
 //! Renaming anything here is a breaking change for configuration files, dashboards and scripts.
 
+mod check;
 mod crds;
 mod custom;
 mod finding;
@@ -15,6 +16,7 @@ pub mod record;
 pub mod rights;
 mod source;
 
+pub use check::{Acceptance, CheckRecord, ReportKind};
 pub use crds::crds;
 pub use custom::{CustomId, Word};
 pub use finding::{Evidence, Finding, Status};

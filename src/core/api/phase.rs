@@ -133,6 +133,10 @@ names! {
         Finished = "finished",
         /// A window's report.
         Report = "report",
+        /// A post-check is red, or clear.
+        PostCheck = "post-check",
+        /// Pairs broke outside any run, or are healed.
+        Matrix = "matrix",
     }
 }
 

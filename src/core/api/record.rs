@@ -7,6 +7,8 @@ use kube_derive::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::{Acceptance, CheckRecord};
+
 /// What somebody wants: one maintenance of one node.
 #[derive(CustomResource, Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[kube(
@@ -568,11 +570,14 @@ pub struct PendingDelivery {
 )]
 #[serde(rename_all = "camelCase")]
 pub struct MaintenanceReportSpec {
-    /// `window` or `post-check`.
+    /// `window`, `post-check` or `sweep`.
     pub kind: String,
     /// The opening of a window that it is about; with kind `window`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub window: Option<WindowSpan>,
+    /// Runs may start although this post-check is not clear.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepted: Option<Acceptance>,
 }
 
 /// The opening of a window.
@@ -591,7 +596,7 @@ pub struct WindowSpan {
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
 pub struct MaintenanceReportStatus {
-    /// Kind `post-check`: `clear`, `blocked` or `unknown`; kind `window`: see `WindowVerdict`. Empty while it is being
+    /// Kind `window`: see `WindowVerdict`; else `blocked` or `unknown` until it is `clear`. Empty while it is being
     /// made.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub verdict: String,
@@ -614,6 +619,9 @@ pub struct MaintenanceReportStatus {
     pub skipped: Vec<SkippedNode>,
     /// Nodes that still wait, those beyond the end of the list among them.
     pub backlog: i64,
+    /// Of a post-check or a sweep.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub check: Option<CheckRecord>,
     /// Messages for people.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub outbox: Vec<OutboxEntry>,

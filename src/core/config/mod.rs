@@ -8,6 +8,7 @@ pub mod custom;
 mod drain;
 mod election;
 mod kured;
+mod monitor;
 mod notify;
 mod parse;
 mod rules;
@@ -27,6 +28,7 @@ pub use alerts::Alerts;
 pub use drain::{DrainRule, DrainSettings, PodSelection, Then};
 pub use election::Election;
 pub use kured::{KuredSettings, SentinelPod};
+pub use monitor::MonitorSettings;
 pub use notify::{Notify, NotifyError, SecretSource, SlackReceiver, WebhookReceiver};
 pub use parse::{ConfigError, ConfigErrors};
 pub use run::{RunSettings, WhenHealed};
@@ -80,6 +82,8 @@ pub struct Settings {
     pub action: ActionSettings,
     /// kured, the partner that reboots.
     pub kured: KuredSettings,
+    /// What the service looks at between runs.
+    pub monitor: MonitorSettings,
     /// The pace of the leader's Lease.
     pub election: Election,
     /// Who is told.
@@ -113,6 +117,7 @@ impl Default for Settings {
             drain: DrainSettings::default(),
             action: ActionSettings::default(),
             kured: KuredSettings::default(),
+            monitor: MonitorSettings::default(),
             election: Election::default(),
             notify: Notify::default(),
             gates: BTreeMap::new(),

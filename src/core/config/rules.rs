@@ -64,6 +64,21 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
+        why: "these are seconds; `post_check = false` and `sweep_seconds = 0` switch off",
+        broken: |s| {
+            let times = [
+                ("post_check_timeout_seconds", s.monitor.post_check_timeout_seconds, 1),
+                ("look_seconds", s.monitor.look_seconds, 1),
+                ("sweep_seconds", s.monitor.sweep_seconds, 0),
+            ];
+            let odd = times.into_iter().filter(|(_, value, least)| !(*least..=LONGEST_WAIT).contains(value));
+            odd.map(|(key, value, least)| {
+                (path(&["monitor", key]), format!("is {value}, wanted {least} to {LONGEST_WAIT}"))
+            })
+            .collect()
+        },
+    },
+    Rule {
         why: "every attach and detach takes a moment; a limit of 0 would call each of them stuck",
         broken: |s| {
             let mut broken =

@@ -4,7 +4,8 @@ use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
-use crate::api::{SourceId, names};
+use crate::api::{ReportKind, SourceId, names};
+use crate::gates::Verdict;
 
 /// A record of maintaining one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -102,12 +103,33 @@ impl Source for Maintenance {
 pub struct MaintenanceReport {
     /// Name.
     pub metadata: Metadata,
-    /// `metadata.creationTimestamp`, which every stored object has: the latest post-check is the one that counts.
+    /// `metadata.creationTimestamp`, which every stored object has.
     pub created: Timestamp,
-    /// `spec.kind`: `window` or `post-check`.
+    /// `spec.kind`: see [`crate::api::ReportKind`].
     pub kind: String,
     /// `status.verdict`; none while it is being written.
     pub verdict: Option<String>,
+    /// `status.message`: the verdict line; empty while there is none.
+    pub message: String,
+    /// `spec.accepted.by`, where that was said of the present round.
+    pub accepted_by: Option<String>,
+}
+
+impl MaintenanceReport {
+    /// A post-check or a sweep that is not clear.
+    #[must_use]
+    pub fn is_open(&self) -> bool {
+        matches!(self.kind.parse(), Ok(ReportKind::PostCheck | ReportKind::Sweep))
+            && self.verdict.as_deref() != Some(Verdict::Clear.as_str())
+    }
+}
+
+fn accepted_by(spec: &Fields<'_>, status: Option<&Fields<'_>>) -> Result<Option<String>, Malformed> {
+    let Some(word) = spec.optional_object("accepted")? else { return Ok(None) };
+    let check = status.map_or(Ok(None), |status| status.optional_object("check"))?;
+    let round = check.map_or(Ok(Some(0)), |check| check.optional_i64("round"))?;
+    let holds = round.is_some() && word.optional_i64("round")? == round;
+    Ok(holds.then_some(word.str("by")?.to_owned()))
 }
 
 impl Source for MaintenanceReport {
@@ -125,14 +147,17 @@ impl Source for MaintenanceReport {
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let status = root.optional_object("status")?;
-        let verdict = status.map_or(Ok(None), |status| status.optional_str("verdict"))?;
+        let text = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_str(key));
+        let spec = root.object("spec")?;
         let metadata = root.object("metadata")?;
         let created = metadata.optional_time("creationTimestamp")?;
         Ok(Self {
             metadata: Metadata::of(root)?,
             created: created.ok_or_else(|| metadata.malformed("creationTimestamp", "is missing"))?,
-            kind: root.object("spec")?.str("kind")?.to_owned(),
-            verdict: verdict.map(str::to_owned),
+            kind: spec.str("kind")?.to_owned(),
+            verdict: text("verdict")?.map(str::to_owned),
+            message: text("message")?.unwrap_or_default().to_owned(),
+            accepted_by: accepted_by(&spec, status.as_ref())?,
         })
     }
 }

@@ -5,14 +5,15 @@
 //! The rest is asked at `start` only. In mode `observe` no unattended run starts; a look before any run is told so by a
 //! warning, since what it asks for is what would be done in mode `auto`.
 //!
-//! A post-check that was begun and never ended blocks until a newer one ends: the latest by creation time counts, and
-//! where two were created in the same second the worse.
+//! Every post-check that is not clear blocks, unless a person accepted it. Which is the latest plays no part: after a
+//! power cut clocks are the last thing to rest on.
 
 use super::reading::{document, in_flight, installed, required};
 use super::{Draft, GateInput, GateSpec, Verdict};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::{
-    Evidence, Finding, GateId, Halt, Heals, Hold, Moment, Policy, Proven, Reason, SourceId, Status, Trigger, is_over,
+    Evidence, Finding, GateId, Halt, Heals, Hold, Moment, Policy, Proven, Reason, ReportKind, SourceId, Status,
+    Trigger, is_over,
 };
 use crate::config::Mode;
 use crate::facts::{Maintenance, MaintenanceReport, Node};
@@ -36,9 +37,6 @@ pub(super) const GATE: GateSpec = GateSpec {
     doc: "not halted, node not on hold, mode allows, no running or red post-check",
     check,
 };
-
-/// `spec.kind` of the reports that are post-checks.
-const POST_CHECK: &str = "post-check";
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Control, input);
@@ -140,31 +138,20 @@ fn mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
 }
 
 fn post_check(draft: &mut Draft<'_>, reports: &[&MaintenanceReport]) {
-    let checks = || reports.iter().filter(|report| report.kind == POST_CHECK);
-    let Some(latest) = checks().map(|report| report.created).max() else { return };
-    for report in checks().filter(|report| report.created == latest) {
+    for report in reports.iter().filter(|report| report.kind == ReportKind::PostCheck.as_str() && report.is_open()) {
         let name = &report.metadata.name;
-        let evidence = |seen: &str| {
-            Evidence::new(format!("MaintenanceReport {name}"), "status.verdict", seen, Verdict::Clear.as_str())
+        let (reason, state) = match report.verdict.as_deref() {
+            Some(verdict) => (Reason::PostCheckRed, verdict),
+            None => (Reason::PostCheckRunning, "running"),
         };
-        let (reason, message, evidence) = match report.verdict.as_deref() {
-            Some(verdict) if verdict == Verdict::Clear.as_str() => continue,
-            Some(verdict) => (
-                Reason::PostCheckRed,
-                format!(
-                    "the post-check {name} of {latest} ended {verdict}: repair what it names, then run `maint post-check`"
-                ),
-                evidence(verdict),
-            ),
-            None => (
-                Reason::PostCheckRunning,
-                format!(
-                    "the post-check {name} has been running since {latest}; if nobody runs it any more, run `maint post-check`"
-                ),
-                evidence("none yet"),
-            ),
+        let (status, accepted) = match &report.accepted_by {
+            Some(by) => (Status::Warn, format!(", which {by} accepted")),
+            None => (Status::Block, String::new()),
         };
-        draft.add(Status::Block, reason, message, Some(latest), vec![evidence]);
+        let message = format!("a post-check is {state}{accepted}: `maint report {name}` tells what it waits for");
+        let evidence =
+            Evidence::new(format!("MaintenanceReport {name}"), "status.verdict", state, Verdict::Clear.as_str());
+        draft.add(status, reason, message, Some(report.created), vec![evidence]);
     }
 }
 

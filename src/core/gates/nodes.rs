@@ -6,6 +6,7 @@ use jiff::Timestamp;
 
 use super::GateInput;
 use crate::api::Evidence;
+use crate::config::Settings;
 use crate::facts::{Lease, Node, TriState};
 
 /// Why a node is not ready, with its evidence; none for a ready one. Only `Ready` being `True` is ready: a node
@@ -38,6 +39,11 @@ pub(super) fn lease_age_seconds(input: &GateInput<'_>, leases: &[&Lease], node: 
         .find(|lease| lease.metadata.namespace == Lease::NODE_NAMESPACE && lease.metadata.name == node)
         .and_then(|lease| lease.renew_time)
         .map(|renewed| input.now.duration_since(renewed).as_secs())
+}
+
+/// Whether the settings leave a node out; control-plane nodes are never ignored.
+pub(crate) fn is_ignored(settings: &Settings, node: &Node) -> bool {
+    !node.is_control_plane() && settings.limits.ignore_nodes.contains(&node.metadata.name)
 }
 
 /// All nodes but the target and those to be ignored; control-plane nodes are never ignored.

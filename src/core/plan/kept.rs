@@ -69,16 +69,7 @@ pub(super) fn record_of(finding: &Finding) -> FindingRecord {
             heals: outlook.heals.as_str().to_owned(),
             wait_ends: outlook.wait_ends.map(stamp),
         }),
-        evidence: finding
-            .evidence
-            .iter()
-            .map(|evidence| EvidenceRecord {
-                object: evidence.object.clone(),
-                field: evidence.field.clone(),
-                value: evidence.value.clone(),
-                wanted: evidence.wanted.clone(),
-            })
-            .collect(),
+        evidence: finding.evidence.iter().map(EvidenceRecord::from).collect(),
     }
 }
 
@@ -89,11 +80,7 @@ pub(crate) fn finding_of(record: &FindingRecord) -> Option<Finding> {
         status: record.status.parse().ok()?,
         reason: record.reason.parse().ok()?,
         message: record.message.clone(),
-        evidence: record
-            .evidence
-            .iter()
-            .map(|one| Evidence::new(&one.object, &one.field, &one.value, &one.wanted))
-            .collect(),
+        evidence: record.evidence.iter().map(Evidence::from).collect(),
         evidence_left_out: record.evidence_left_out.and_then(|count| count.try_into().ok()).unwrap_or(0),
         outlook: record.outlook.as_ref().and_then(|kept| {
             let wait_ends = parse_time(kept.wait_ends.as_ref());

@@ -23,7 +23,7 @@ pub(super) fn is_marked_ours(node: &Node, maintenance_uid: &str) -> bool {
 }
 
 /// The present boot was found good.
-pub(super) fn is_proven(node: &Node) -> bool {
+pub(crate) fn is_proven(node: &Node) -> bool {
     node.metadata
         .annotations
         .get(names::ANNOTATION_PROVEN)

@@ -3,6 +3,7 @@
 use jiff::{SignedDuration, Timestamp};
 
 use super::{parse_time, stamp};
+use crate::api::ReportKind;
 use crate::api::record::{MaintenanceReport, MaintenanceReportSpec, WindowSpan};
 use crate::config::Settings;
 use crate::planted::{self, Bug};
@@ -32,7 +33,8 @@ pub fn spans(settings: &Settings, now: Timestamp) -> Vec<WindowSpan> {
 /// A report that nobody has begun yet.
 #[must_use]
 pub fn begun(span: &WindowSpan) -> MaintenanceReport {
-    let spec = MaintenanceReportSpec { kind: "window".to_owned(), window: Some(span.clone()) };
+    let spec =
+        MaintenanceReportSpec { kind: ReportKind::Window.to_string(), window: Some(span.clone()), accepted: None };
     MaintenanceReport::new(&name_of(span), spec)
 }
 

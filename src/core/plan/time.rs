@@ -15,6 +15,6 @@ pub fn parse_time(text: Option<&String>) -> Option<Timestamp> {
 }
 
 /// An instant some seconds later; the far future where that cannot be expressed.
-pub(super) fn after(at: Timestamp, seconds: i64) -> Timestamp {
+pub(crate) fn after(at: Timestamp, seconds: i64) -> Timestamp {
     at.checked_add(SignedDuration::from_secs(seconds)).unwrap_or(Timestamp::MAX)
 }

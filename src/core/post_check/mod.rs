@@ -20,8 +20,9 @@ use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, St
 use crate::config::custom::CustomGate;
 use crate::config::{Scope, Settings};
 use crate::facts::{Facts, FailureKind, Observation};
-use crate::gates::{Draft, GATES, GateInput, GateSpec, Verdict, custom, replenishment_ends};
+use crate::gates::{Draft, GATES, GateInput, GateSpec, Verdict, custom, replenishment_ends, spec_of};
 
+pub(crate) use own::some_of;
 pub use wait::{Next, Wait};
 
 /// What is asked.
@@ -65,7 +66,7 @@ pub struct Line {
 pub struct PostCheck {
     /// Blocks win over unknowns.
     pub verdict: Verdict,
-    /// What was looked at, worst first; among equals in the order of the table.
+    /// What was looked at, worst first; a fault before what may follow from it.
     pub lines: Vec<Line>,
     /// What this input could not answer: it does not count for the verdict.
     pub not_asked: Vec<SourceId>,
@@ -125,11 +126,16 @@ const PARTS: &[Part] = &[
     Part { id: "boots", reads: &[SourceId::Nodes], ask: own::boots },
 ];
 
+/// Of faults these come first, since each can be the cause of those after it and of all others: no volume heals on a node
+/// that is cordoned, no DNS pod starts without its network.
+const CAUSES: &[&str] =
+    &["nodes", "nodes-ready", "control-plane", "kubelet-reachability", "network-agent", "cordons", "longhorn-system"];
+
 /// Gates of moment `settle` that say nothing of whether the cluster is whole.
 const LEFT_OUT: &[GateId] = &[GateId::Control, GateId::Kured];
 
 /// The target of gates that ask about no node in particular. No Node can have this name.
-const NO_NODE: &str = "no node";
+pub(crate) const NO_NODE: &str = "no node";
 
 fn gates() -> impl Iterator<Item = &'static GateSpec> {
     GATES.iter().filter(|gate| gate.moments.contains(&Moment::Settle) && !LEFT_OUT.contains(&gate.id))
@@ -160,33 +166,48 @@ pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
 #[must_use]
 pub fn examine(asked: &Asked<'_>) -> PostCheck {
     let settings = about(asked);
-    let scope = Scope::BUILT_IN.iter().find(|(name, ..)| *name == "power-off").map_or_else(
-        || Scope { name: "power-off".to_owned(), strategy: Strategy::Drain, reboots: true },
-        |(name, strategy, reboots)| Scope { name: (*name).to_owned(), strategy: *strategy, reboots: *reboots },
-    );
-    let input = GateInput {
-        facts: asked.facts,
-        settings: &settings,
-        target: NO_NODE,
-        scope: &scope,
-        strategy: scope.strategy,
-        moment: Moment::Settle,
-        trigger: Trigger::Manual,
-        run: None,
-        now: asked.now,
-    };
+    let scope = power_off();
+    let input = gate_input(asked, &settings, &scope);
     let mut lines: Vec<Line> = gates().filter_map(|gate| of_gate(gate, asked, &input)).collect();
     lines.extend(custom_gates(&settings).map(|gate| line(gate.id.as_str(), custom::ask(gate, &input))));
     lines.extend(PARTS.iter().map(|part| of_part(part, asked, &input)));
     let verdict = worst(&lines);
     // A stable sort: among equals the order of the table.
-    lines.sort_by_key(|line| std::cmp::Reverse(line.status));
+    let depth = |line: &Line| CAUSES.iter().position(|id| *id == line.id && line.status >= Status::Unknown);
+    lines.sort_by_key(|line| (std::cmp::Reverse(line.status), depth(line).unwrap_or(CAUSES.len())));
     PostCheck { verdict, lines, not_asked: not_asked(asked) }
+}
+
+/// What one gate says at the post-check's moment; none where it is switched off.
+pub(crate) fn ask_gate(asked: &Asked<'_>, gate: GateId, target: &str) -> Option<Finding> {
+    spec_of(gate)?.ask(&GateInput { target, ..gate_input(asked, asked.settings, &power_off()) })
+}
+
+fn power_off() -> Scope {
+    Scope { name: "power-off".to_owned(), strategy: Strategy::Drain, reboots: true }
+}
+
+fn gate_input<'a>(asked: &Asked<'a>, settings: &'a Settings, scope: &'a Scope) -> GateInput<'a> {
+    GateInput {
+        facts: asked.facts,
+        settings,
+        target: NO_NODE,
+        scope,
+        strategy: scope.strategy,
+        moment: Moment::Settle,
+        trigger: Trigger::Manual,
+        run: None,
+        now: asked.now,
+    }
 }
 
 /// The settings, with the workers that nobody asked for left out like those that are always left out.
 fn about(asked: &Asked<'_>) -> Settings {
     let mut settings = asked.settings.clone();
+    // That a run may start beside some broken workers does not make them whole.
+    settings.limits.max_unavailable = 1;
+    // A run need not wait for Flux; after power-on a person wants to know.
+    settings.gitops.moments = vec![Moment::Settle];
     if !asked.nodes.is_empty() {
         let names = asked.facts.nodes.good().map(|node| &node.metadata.name);
         let others = names.filter(|name| !asked.nodes.contains(name)).cloned();

@@ -13,7 +13,7 @@ const SHOWN: usize = 5;
 const CONTROLLER_SECONDS: i64 = 40;
 
 /// `a, b, c, d, e and 2 more`
-pub(super) fn some_of(names: &[&str]) -> String {
+pub(crate) fn some_of(names: &[&str]) -> String {
     let shown = names.iter().take(SHOWN).copied().collect::<Vec<_>>().join(", ");
     match names.len().saturating_sub(SHOWN) {
         0 => shown,
@@ -58,8 +58,11 @@ pub(super) fn daemon_sets<'a>(draft: &mut Draft<'a>, asked: &Asked<'a>, input: &
     controllers(draft, asked);
     let policy = crate::gates::spec_of(crate::api::GateId::Workloads).map(|gate| gate.policy(input.settings));
     let worth = if policy == Some(Policy::Require) { Status::Block } else { Status::Warn };
+    // A node that is left out and not Ready lacks one pod of each; counts cannot say more than that.
+    let is_away = |node: &&Node| nodes_of::not_ready(node).is_some() && nodes_of::is_ignored(input.settings, node);
+    let excused = i64::try_from(asked.facts.nodes.good().filter(is_away).count()).unwrap_or(0);
     for one in &all {
-        daemon_set(draft, one, worth);
+        daemon_set(draft, one, if one.desired.saturating_sub(one.ready) <= excused { Status::Warn } else { worth });
     }
     let pods: i64 = all.iter().map(|one| one.ready).sum();
     format!("all {} DaemonSets have a Ready pod on each of their nodes ({pods} pods)", all.len()).into()

@@ -11,8 +11,10 @@
 use jiff::Timestamp;
 
 use super::why;
-use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
-use crate::api::{Phase, Reason, Status, names};
+use crate::api::record::{FindingRecord, Maintenance, MaintenanceReport, MaintenanceStatus};
+use crate::api::{Phase, Reason, ReportKind, Status, names};
+use crate::gates::Verdict;
+use crate::monitor::verdict_of;
 use crate::plan::{parse_time, phase_of, stamp};
 use crate::state::Unreadable;
 
@@ -54,6 +56,16 @@ crate::api::names! {
         Halted = "MaintenanceHalted",
         /// It goes on after a halt.
         Unhalted = "MaintenanceUnhalted",
+        /// A post-check begins by itself.
+        PostCheckStarted = "PostCheckStarted",
+        /// It is not clear at its deadline.
+        PostCheckFailed = "PostCheckFailed",
+        /// All is whole and stayed so.
+        PostCheckPassed = "PostCheckPassed",
+        /// A pair broke outside any run.
+        MatrixBroken = "MatrixBroken",
+        /// It is whole again.
+        MatrixHealed = "MatrixHealed",
         /// What the leader remembers cannot be read.
         StateUnreadable = "StateUnreadable",
     }
@@ -195,6 +207,33 @@ pub fn unreadable(problem: &Unreadable, namespace: &str, uid: &str, at: Timestam
     note(&told, regarding, None)
 }
 
+/// The Event of a post-check or a sweep that is new, or has another verdict than `before`.
+#[must_use]
+pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Timestamp) -> Option<EventNote> {
+    let (status, verdict) = (report.status.as_ref()?, verdict_of(report));
+    if before.status.is_some() && verdict_of(before) == verdict {
+        return None;
+    }
+    let (reason, warning) = match (report.spec.kind.parse().ok()?, verdict) {
+        (ReportKind::Window, _) => return None,
+        (ReportKind::PostCheck, None) => (EventReason::PostCheckStarted, false),
+        (ReportKind::PostCheck, Some(Verdict::Clear)) => (EventReason::PostCheckPassed, false),
+        (ReportKind::PostCheck, Some(_)) => (EventReason::PostCheckFailed, true),
+        (ReportKind::Sweep, Some(Verdict::Clear)) => (EventReason::MatrixHealed, false),
+        (ReportKind::Sweep, _) => (EventReason::MatrixBroken, true),
+    };
+    let regarding = Subject {
+        api_version: "maint.dev/v1alpha1",
+        kind: "MaintenanceReport",
+        name: report.metadata.name.clone()?,
+        namespace: String::new(),
+        uid: report.metadata.uid.clone()?,
+    };
+    let (reason, key) = (reason.to_string(), status.check.as_ref()?.round.to_string());
+    let told = Told { reason, action: "Check", warning, note: status.message.clone(), key, at, count: 1 };
+    Some(note(&told, regarding, None))
+}
+
 fn phase_of_status(status: &MaintenanceStatus) -> Option<Phase> {
     status.phase.parse().ok()
 }
@@ -316,7 +355,7 @@ fn cut(text: &str) -> String {
 }
 
 /// FNV-1a, 64 bits: the same in every process and version.
-fn hash(text: &str) -> u64 {
+pub(crate) fn hash(text: &str) -> u64 {
     text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
 }
 

@@ -13,6 +13,7 @@ mod history;
 mod kured;
 mod lock;
 pub mod matrix;
+mod monitor;
 mod paint;
 mod plan;
 mod post_check;

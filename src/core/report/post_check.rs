@@ -64,7 +64,7 @@ pub struct PostCheckReport {
 #[serde(rename_all = "camelCase")]
 pub struct LineReport {
     /// Id of the gate, or of what is no gate.
-    pub id: &'static str,
+    pub id: String,
     /// How it is.
     pub status: Status,
     /// The one reason.
@@ -88,7 +88,7 @@ impl From<Line> for LineReport {
         // Without `..`, so that a new field cannot be forgotten.
         let Line { id, status, reason, message, evidence, evidence_left_out, since, until } = line;
         let hint = (!is_fine(status)).then(|| format!("maint explain {reason}"));
-        Self { id, status, reason, message, evidence, evidence_left_out, since, until, hint }
+        Self { id: id.to_owned(), status, reason, message, evidence, evidence_left_out, since, until, hint }
     }
 }
 
@@ -183,19 +183,6 @@ impl PostCheckReport {
         let nodes = if self.nodes.is_empty() { String::new() } else { format!(", nodes {}", self.nodes.join(", ")) };
         format!("{} {}, judged at {now} ({}){waited}{nodes}", source.kind, source.name, source.clock.describe())
     }
-
-    /// Since when, or until when.
-    fn when(&self, line: &LineReport) -> String {
-        let mut told = String::new();
-        if let (Some(instant), false) = (line.since, is_fine(line.status)) {
-            let _ = write!(told, ", since {}", since(instant, self.now));
-        }
-        if let Some(until) = line.until {
-            let left = until.duration_since(self.now).as_secs();
-            let _ = write!(told, "; it waits until {} (in {})", until.strftime("%H:%M:%SZ"), length(left));
-        }
-        told
-    }
 }
 
 /// What maint does about it, at the end of what is not well.
@@ -209,33 +196,51 @@ pub fn post_check(report: &PostCheckReport, paint: Paint) -> String {
     push(&mut text, &format!("{} {}", paint.status(status, word), tame(&told)));
     push(&mut text, &format!("  {}", paint.dim(&tame(&report.context()))));
     push(&mut text, "");
-    let width = ids().into_iter().map(str::len).max().unwrap_or_default();
-    let indent = " ".repeat(2 + paint.mark_width() + 1 + width + 2);
-    for line in &report.lines {
-        let reason = if is_fine(line.status) { String::new() } else { format!("{}: ", line.reason) };
-        let message = tame(&format!("{reason}{}{}", line.message, report.when(line)));
-        push(&mut text, &format!("  {} {:width$}  {message}", paint.mark(line.status), line.id));
-        if is_fine(line.status) {
-            continue;
-        }
-        for Evidence { object, field, value, wanted } in line.evidence.iter().take(EVIDENCE_LINES) {
-            let seen = tame(&format!("{object}: {field} is {value}, wanted {wanted}"));
-            push(&mut text, &format!("{indent}{}", paint.dim(&seen)));
-        }
-        let left_out = line.evidence.len().saturating_sub(EVIDENCE_LINES) + line.evidence_left_out;
-        if left_out > 0 {
-            push(&mut text, &format!("{indent}{}", paint.dim(&format!("and {left_out} more, see -o json"))));
-        }
-        if let Some(hint) = &line.hint {
-            push(&mut text, &format!("{indent}{hint}"));
-        }
-    }
+    push_lines(&mut text, &report.lines, paint, report.now);
     push_not_asked(&mut text, &report.not_asked);
     if report.verdict != Verdict::Clear {
         push(&mut text, "");
         push(&mut text, NOTHING_DONE);
     }
     text
+}
+
+/// A line for each, and below what is not fine its evidence and the command that helps.
+pub(super) fn push_lines(text: &mut String, lines: &[LineReport], paint: Paint, now: Timestamp) {
+    let width = ids().into_iter().map(str::len).max().unwrap_or_default();
+    let indent = " ".repeat(2 + paint.mark_width() + 1 + width + 2);
+    for line in lines {
+        let reason = if is_fine(line.status) { String::new() } else { format!("{}: ", line.reason) };
+        let message = tame(&format!("{reason}{}{}", line.message, when(line, now)));
+        push(text, &format!("  {} {:width$}  {message}", paint.mark(line.status), line.id));
+        if is_fine(line.status) {
+            continue;
+        }
+        for Evidence { object, field, value, wanted } in line.evidence.iter().take(EVIDENCE_LINES) {
+            let seen = tame(&format!("{object}: {field} is {value}, wanted {wanted}"));
+            push(text, &format!("{indent}{}", paint.dim(&seen)));
+        }
+        let left_out = line.evidence.len().saturating_sub(EVIDENCE_LINES) + line.evidence_left_out;
+        if left_out > 0 {
+            push(text, &format!("{indent}{}", paint.dim(&format!("and {left_out} more, see -o json"))));
+        }
+        if let Some(hint) = &line.hint {
+            push(text, &format!("{indent}{hint}"));
+        }
+    }
+}
+
+/// Since when, or until when.
+fn when(line: &LineReport, now: Timestamp) -> String {
+    let mut told = String::new();
+    if let (Some(instant), false) = (line.since, is_fine(line.status)) {
+        let _ = write!(told, ", since {}", since(instant, now));
+    }
+    if let Some(until) = line.until.filter(|until| *until >= now) {
+        let left = until.duration_since(now).as_secs();
+        let _ = write!(told, "; it waits until {} (in {})", until.strftime("%H:%M:%SZ"), length(left));
+    }
+    told
 }
 
 /// The same as Markdown, for a ticket or a chat.
@@ -251,7 +256,7 @@ pub fn post_check_markdown(report: &PostCheckReport) -> String {
     push(&mut text, "|---|---|---|");
     for line in &report.lines {
         let reason = if is_fine(line.status) { String::new() } else { format!("**{}**: ", line.reason) };
-        let message = escaped(&format!("{}{}", line.message, report.when(line)));
+        let message = escaped(&format!("{}{}", line.message, when(line, report.now)));
         let hint = line.hint.as_ref().map(|hint| format!("<br>`{hint}`")).unwrap_or_default();
         let mark = Paint::PLAIN.mark(line.status);
         push(&mut text, &format!("| {mark} | {} | {reason}{message}{hint} |", line.id));

@@ -1,6 +1,7 @@
 //! The cluster on one screen: halt, leader, nodes, runs.
 
 mod around;
+mod open;
 
 use std::fmt::Write as _;
 
@@ -28,7 +29,7 @@ pub struct StatusInput<'a> {
     pub settings: &'a Settings,
     /// Whether those settings were given, so that windows and mode are told: the defaults are nobody's.
     pub configured: bool,
-    /// Nodes, maint's ConfigMaps and records, and the DaemonSets that kured's lock is on.
+    /// Nodes, maint's ConfigMaps, records and reports, and the DaemonSets that kured's lock is on.
     pub facts: &'a Facts,
     /// The leader's Lease; absent where there is none.
     pub lease: &'a Observation<Lease>,
@@ -45,6 +46,8 @@ crate::api::names! {
         Fine = "fine",
         /// A part could not be read, and nothing is held as far as known.
         Unknown = "unknown",
+        /// A post-check is red or a pair is broken, and nothing is held.
+        Broken = "broken",
         /// A run is held: a person is needed.
         Held = "held",
     }
@@ -74,6 +77,8 @@ pub struct StatusReport {
     pub windows: Option<WindowsReport>,
     /// kured's locks; empty where kured is not installed, or they could not be read.
     pub locks: Vec<LockEntryReport>,
+    /// Post-checks and sweeps that are not clear, worst first.
+    pub reports: Vec<open::ReportRow>,
     /// The nodes, in the order of the API's list.
     pub nodes: Vec<NodeRow>,
     /// The runs: held ones first, then in flight, then pending.
@@ -149,6 +154,7 @@ impl StatusReport {
         let records = input.records.known().unwrap_or(&none);
         let nodes = nodes(&input.facts.nodes, records, now, &mut unread);
         let locks = around::locks(input, now, &mut unread);
+        let reports = open::rows(&input.facts.maintenance_reports, &mut unread);
         let places = around::places_in_line(records);
         let mut runs: Vec<(u8, RunRow)> =
             records.iter().map(|record| (order(phase_of(record)), run(record, &places))).collect();
@@ -164,6 +170,7 @@ impl StatusReport {
             namespace: input.settings.namespace.clone(),
             verdict: match (held, unread.is_empty()) {
                 (true, _) => StatusVerdict::Held,
+                _ if reports.iter().any(|row| row.status == Status::Block) => StatusVerdict::Broken,
                 (false, false) => StatusVerdict::Unknown,
                 (false, true) => StatusVerdict::Fine,
             },
@@ -171,6 +178,7 @@ impl StatusReport {
             leader,
             windows: around::schedule(input, now),
             locks,
+            reports,
             nodes,
             runs: runs.into_iter().map(|(_, run)| run).collect(),
             unread,
@@ -319,7 +327,7 @@ pub fn status(report: &StatusReport, paint: Paint) -> String {
     let _ = writeln!(text, "\n{} {}", paint.mark(worth), tame(&line));
     let schedule = around::schedule_line(report.windows.as_ref(), &report.namespace);
     let locks = report.locks.iter().map(|lock| around::lock_line(lock, now));
-    for (worth, line) in std::iter::once(schedule).chain(locks) {
+    for (worth, line) in std::iter::once(schedule).chain(locks).chain(report.reports.iter().map(|row| row.line(now))) {
         let _ = writeln!(text, "{} {}", paint.mark(worth), tame(&line));
     }
     if !report.nodes.is_empty() {
@@ -344,6 +352,9 @@ fn headline(report: &StatusReport) -> (Status, String) {
     let moving = of(&|run| run.phase != Phase::Held.as_str() && run.phase != Phase::Pending.as_str());
     if !held.is_empty() {
         return (Status::Block, format!("HELD {}: a person is needed, nothing else starts", held.join(", ")));
+    }
+    if let Some(row) = report.reports.iter().find(|row| row.status == Status::Block) {
+        return (Status::Block, format!("NOT WHOLE: maint report {}", row.name));
     }
     if !report.unread.is_empty() {
         return (Status::Unknown, "UNKNOWN: parts could not be read".to_owned());

@@ -15,7 +15,7 @@ use crate::api::record::{
     FindingRecord, Maintenance, MaintenanceReport, MaintenanceReportStatus, MaintenanceStatus, OutboxEntry,
     ReportedRun, SkippedNode, WindowSpan,
 };
-use crate::api::{GateId, MessageKind, Phase, Reason, Status, Trigger};
+use crate::api::{GateId, MessageKind, Phase, Reason, Trigger};
 use crate::config::Mode;
 use crate::drain::count;
 use crate::plan::{parse_time, phase_of, stamp};
@@ -95,6 +95,7 @@ pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport) -> Mai
         backlog: i64::try_from(skipped.len()).unwrap_or(i64::MAX),
         runs: runs.into_iter().take(MAX_LISTED).collect(),
         skipped: skipped.into_iter().take(MAX_LISTED).collect(),
+        check: None,
         outbox: vec![entry],
     }
 }
@@ -161,10 +162,6 @@ fn asked_at(record: &Maintenance) -> Option<Timestamp> {
     record.metadata.creation_timestamp.as_ref().map(|time| time.0)
 }
 
-fn stops(finding: &FindingRecord) -> bool {
-    finding.status == Status::Block.as_str() || finding.status == Status::Unknown.as_str()
-}
-
 /// Why gate `window` let nobody else start in this opening; none if no run of it went wrong. Once the window is closed,
 /// the findings of a wish say no more than that.
 fn stopped_by(input: &WindowInput<'_>) -> Option<String> {
@@ -190,8 +187,8 @@ fn skip(input: &WindowInput<'_>, record: &Maintenance) -> SkippedNode {
     // The mode and the closed window stop everybody; what else stops this node is what a person can do something about.
     let is_mode = |finding: &FindingRecord| finding.reason == Reason::ObserveMode.as_str();
     let general = |finding: &&FindingRecord| is_mode(finding) || finding.gate == GateId::Window.as_str();
-    let own = status.findings.iter().filter(|one| stops(one)).find(|finding| !general(finding));
-    let shown = own.or_else(|| status.findings.iter().find(|one| stops(one)));
+    let own = status.findings.iter().filter(|one| one.stops()).find(|finding| !general(finding));
+    let shown = own.or_else(|| status.findings.iter().find(|one| one.stops()));
     let observed = status.findings.iter().any(is_mode);
     let closed = shown.is_some_and(|finding| finding.reason == Reason::OutsideWindow.as_str());
     let (reason, message) = match (shown, stopped_by(input).filter(|_| closed)) {

@@ -6,6 +6,7 @@
 mod client;
 mod events;
 mod lanes;
+mod metrics;
 mod receiver;
 mod secret;
 mod signature;
@@ -15,6 +16,7 @@ mod tests;
 pub(crate) use client::causes;
 pub use events::{EventCounts, EventPoster, Events, Tell};
 pub use lanes::{Delivery, Outcome, Post, deliver};
+pub use metrics::Metrics;
 pub use receiver::{Letter, Receiver, receivers, redacted};
 pub use secret::SecretError;
 pub use signature::SigningKeyError;

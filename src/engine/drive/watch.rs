@@ -13,6 +13,10 @@ use serde_json::Value;
 use crate::execute::RECORDS;
 use crate::runtime::Clock;
 
+/// Path and selector of the EndpointSlice `kubernetes`.
+const API_SERVERS: &str =
+    "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices?fieldSelector=metadata.name%3Dkubernetes";
+
 /// Path of all DaemonSets.
 const DAEMON_SETS: &str = "/apis/apps/v1/daemonsets";
 
@@ -64,6 +68,8 @@ pub struct NodeState {
 pub enum Watched {
     /// All records.
     Records,
+    /// The EndpointSlice in which API servers list themselves.
+    ApiServers,
     /// The node of this name.
     Node(String),
     /// The pods on the node of this name.
@@ -148,6 +154,7 @@ impl Watches for KubeWatches {
     fn open(&self, watched: &Watched, limit: Duration) -> BoxFuture<'static, Result<Changes, String>> {
         let (path, separator) = match watched {
             Watched::Records => (RECORDS.to_owned(), '?'),
+            Watched::ApiServers => (API_SERVERS.to_owned(), '&'),
             Watched::Node(name) => (format!("/api/v1/nodes?fieldSelector=metadata.name%3D{name}"), '&'),
             Watched::PodsOn(node) => (format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{node}"), '&'),
             Watched::Budgets => (BUDGETS.to_owned(), '?'),

@@ -1,5 +1,6 @@
 //! Patches of nodes: one merge patch each, guarded by resourceVersion, the annotation in the same write as the cordon.
 
+use jiff::Timestamp;
 use maint_core::api::names;
 use maint_core::plan::{Act, stamp};
 use serde_json::{Value, json};
@@ -23,14 +24,15 @@ pub(super) fn patch(act: &Act) -> Option<Value> {
         Act::DropOwner { resource_version, .. } => Some(json!({
             "metadata": {"resourceVersion": resource_version, "annotations": {names::ANNOTATION_OWNER: null}},
         })),
-        Act::MarkProven { resource_version, boot_id, at, .. } => {
-            let proven = json!({"bootID": boot_id, "at": stamp(*at)}).to_string();
-            Some(json!({
-                "metadata": {"resourceVersion": resource_version, "annotations": {names::ANNOTATION_PROVEN: proven}},
-            }))
-        }
+        Act::MarkProven { resource_version, boot_id, at, .. } => Some(proven(resource_version, boot_id, *at)),
         _ => None,
     }
+}
+
+/// The merge patch that says that a boot was found good.
+pub(super) fn proven(resource_version: &str, boot_id: &str, at: Timestamp) -> Value {
+    let proven = json!({"bootID": boot_id, "at": stamp(at)}).to_string();
+    json!({"metadata": {"resourceVersion": resource_version, "annotations": {names::ANNOTATION_PROVEN: proven}}})
 }
 
 #[cfg(test)]

@@ -1,14 +1,15 @@
-//! Reports of windows: made and written by the leader, read by anybody.
+//! Reports, and the proofs that follow from them: written by the leader, read by anybody.
 
 use std::sync::Arc;
 
 use futures_util::future::BoxFuture;
 use http::Method;
 use maint_core::api::record::{MaintenanceReport, MaintenanceReportStatus};
+use maint_core::monitor::Proof;
 use serde::Deserialize as _;
-use serde_json::Value;
+use serde_json::{Value, json};
 
-use super::{Calls, Form, KubeCalls, WRITE_LIMIT, WriteError, name_in, page_of};
+use super::{Calls, Form, KubeCalls, WRITE_LIMIT, WriteError, name_in, node, page_of};
 use crate::lead::LeaseGuard;
 use crate::runtime::Clock;
 
@@ -47,6 +48,16 @@ pub trait Reports: Send + Sync {
         report: &'a MaintenanceReport,
         status: &'a MaintenanceReportStatus,
     ) -> BoxFuture<'a, Result<MaintenanceReport, WriteError>>;
+
+    /// Deletes a report, guarded by its uid.
+    fn delete<'a>(
+        &'a self,
+        guard: &'a LeaseGuard,
+        report: &'a MaintenanceReport,
+    ) -> BoxFuture<'a, Result<(), WriteError>>;
+
+    /// Writes on a node that a post-check found its boot good, guarded by the node's resourceVersion.
+    fn prove<'a>(&'a self, guard: &'a LeaseGuard, proof: &'a Proof) -> BoxFuture<'a, Result<(), WriteError>>;
 }
 
 /// Reports through calls to the API: those of a kube client, or of whatever answers alike.
@@ -72,6 +83,18 @@ impl<C> KubeReports<C> {
 }
 
 impl<C: Calls> KubeReports<C> {
+    async fn call(
+        &self,
+        guard: &LeaseGuard,
+        method: Method,
+        path: &str,
+        form: Form,
+        body: Value,
+    ) -> Result<Arc<Value>, WriteError> {
+        guard.check(WRITE_LIMIT).map_err(|error| WriteError::NotLeading(error.to_string()))?;
+        self.calls.call(method, path, form, body).await
+    }
+
     async fn write(
         &self,
         guard: &LeaseGuard,
@@ -79,9 +102,8 @@ impl<C: Calls> KubeReports<C> {
         path: &str,
         report: &MaintenanceReport,
     ) -> Result<MaintenanceReport, WriteError> {
-        guard.check(WRITE_LIMIT).map_err(|error| WriteError::NotLeading(error.to_string()))?;
         let body = serde_json::to_value(report).map_err(|error| WriteError::Invalid(error.to_string()))?;
-        let answer: Arc<Value> = self.calls.call(method, path, Form::Json, body).await?;
+        let answer = self.call(guard, method, path, Form::Json, body).await?;
         MaintenanceReport::deserialize(&*answer).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
     }
 
@@ -147,6 +169,26 @@ impl<C: Calls> Reports for KubeReports<C> {
             let mut next = report.clone();
             next.status = Some(status.clone());
             self.write(guard, Method::PUT, &path, &next).await
+        })
+    }
+
+    fn delete<'a>(
+        &'a self,
+        guard: &'a LeaseGuard,
+        report: &'a MaintenanceReport,
+    ) -> BoxFuture<'a, Result<(), WriteError>> {
+        Box::pin(async move {
+            let path = format!("{REPORTS}/{}", report.metadata.name.as_deref().unwrap_or_default());
+            let body = json!({"preconditions": {"uid": report.metadata.uid}});
+            self.call(guard, Method::DELETE, &path, Form::Json, body).await.map(drop)
+        })
+    }
+
+    fn prove<'a>(&'a self, guard: &'a LeaseGuard, proof: &'a Proof) -> BoxFuture<'a, Result<(), WriteError>> {
+        Box::pin(async move {
+            let path = format!("/api/v1/nodes/{}?fieldManager=maint", proof.node);
+            let body = node::proven(&proof.resource_version, &proof.boot_id, proof.at);
+            self.call(guard, Method::PATCH, &path, Form::Merge, body).await.map(drop)
         })
     }
 }

@@ -9,13 +9,13 @@ mod events;
 use std::sync::Arc;
 
 use http::Method;
-use maint_core::api::record::{Maintenance, Word};
-use maint_core::api::{Asked, names};
+use maint_core::api::record::{Maintenance, MaintenanceReport, Word};
+use maint_core::api::{Acceptance, Asked, names};
 use maint_core::plan::{LockChange, SetLock};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use crate::execute::{Calls, Form, KubeCalls, RECORDS, WriteError, lock_patch};
+use crate::execute::{Calls, Form, KubeCalls, RECORDS, REPORTS, WriteError, lock_patch};
 use crate::runtime::Clock;
 
 /// The spec fields that may change after creation.
@@ -123,6 +123,16 @@ impl<C: Calls> Requests<C> {
         }});
         let name = record.metadata.name.as_deref().unwrap_or_default();
         self.call(Method::PATCH, &format!("{RECORDS}/{name}?fieldManager=maint"), Form::Merge, body).await.map(drop)
+    }
+
+    /// Lets runs start although a post-check is not clear.
+    ///
+    /// # Errors
+    /// See [`WriteError`].
+    pub async fn accept(&self, report: &str, word: &Acceptance) -> Result<MaintenanceReport, WriteError> {
+        let (path, body) = (format!("{REPORTS}/{report}?fieldManager=maint-cli"), json!({"spec": {"accepted": word}}));
+        let answer = self.call(Method::PATCH, &path, Form::Merge, body).await?;
+        MaintenanceReport::deserialize(&*answer).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
     }
 
     /// Says a word in a record. With the record's resourceVersion it is a compare-and-swap: of two that claim a

@@ -1,14 +1,16 @@
-//! `/healthz`, `/readyz` and `/status`: is this replica alive, and who leads. None of them depends on leading.
+//! `/healthz`, `/readyz`, `/status` and `/metrics`: is this replica alive, and who leads. Every replica answers.
 
 use std::sync::{Mutex, OnceLock, PoisonError};
 
 use axum::extract::State;
-use axum::http::StatusCode;
+use axum::http::{StatusCode, header};
+use axum::response::IntoResponse;
 use axum::routing::get;
 use axum::{Json, Router};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
+use crate::deliver::Metrics;
 use crate::lead::Leadership;
 
 /// What health checks are answered from.
@@ -16,6 +18,7 @@ use crate::lead::Leadership;
 pub struct Health {
     seen: Mutex<Seen>,
     asked: OnceLock<Shown>,
+    metrics: Arc<Metrics>,
 }
 
 /// Something that `/status` shows as it is at that moment.
@@ -47,17 +50,23 @@ impl Health {
         let _ = self.asked.set(asked);
     }
 
+    /// What `/metrics` is answered from.
+    pub fn metrics(&self) -> Arc<Metrics> {
+        Arc::clone(&self.metrics)
+    }
+
     fn seen(&self) -> Seen {
         self.seen.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
-/// `/healthz`, `/readyz` and `/status`.
+/// `/healthz`, `/readyz`, `/status` and `/metrics`.
 pub fn health_routes(health: Arc<Health>) -> Router {
     Router::new()
         .route("/healthz", get(|| async { "ok\n" }))
         .route("/readyz", get(ready))
         .route("/status", get(status))
+        .route("/metrics", get(metrics))
         .with_state(health)
 }
 
@@ -67,6 +76,11 @@ async fn ready(State(health): State<Arc<Health>>) -> (StatusCode, &'static str) 
         Some(_) => (StatusCode::OK, "ok\n"),
         None => (StatusCode::SERVICE_UNAVAILABLE, "the Lease could not be read yet\n"),
     }
+}
+
+async fn metrics(State(health): State<Arc<Health>>) -> Result<impl IntoResponse, StatusCode> {
+    let text = health.metrics.text().map_err(|_| StatusCode::INTERNAL_SERVER_ERROR)?;
+    Ok(([(header::CONTENT_TYPE, Metrics::CONTENT_TYPE)], text))
 }
 
 async fn status(State(health): State<Arc<Health>>) -> Json<Value> {

@@ -11,10 +11,13 @@ use maint_core::election::{Lost, Term};
 use maint_core::plan::{self, OwnSeat};
 use maint_core::state;
 use tokio::sync::{Notify, watch};
+use tokio::task::JoinHandle;
 
 use super::Health;
-use crate::deliver::{Events, Post, Tell, deliver};
-use crate::drive::{Aside, Controller, Courier, Ended, Keeper, Ports, Records, Reporter, Watches, Wishes};
+use crate::deliver::{Events, Metrics, Post, Tell, deliver};
+use crate::drive::{
+    Aside, Controller, Courier, Desk, Ended, Keeper, Monitor, Ports, Records, Reporter, Watches, Wishes,
+};
 use crate::execute::{Fenced, Reports};
 use crate::lead::{Candidacy, LeadError, Leadership, LeaseGuard, LeaseStore, Release, stand};
 use crate::ports::{Observe, Wanted};
@@ -39,7 +42,7 @@ pub struct Replica<O, F, R, L, P> {
     pub lease: L,
     /// The watches that wake; none where nothing can be watched.
     pub watches: Option<Arc<dyn Watches>>,
-    /// Reports of windows; none where nobody makes them.
+    /// Reports of windows, post-checks and sweeps; none where nobody makes them.
     pub reports: Option<Arc<dyn Reports>>,
     /// Posts Events while it leads; none where nobody takes them.
     pub events: Option<Arc<dyn Tell>>,
@@ -86,7 +89,8 @@ where
         let (delivery, results) = deliver(&env, receivers);
         let courier = Courier::start(&env, delivery, names, results);
         let candidacy = stand(&env, lease, &settings.election, &pod)?;
-        let office = Office { env: env.clone(), settings, ports, watches, reports, events, ticks, courier };
+        let metrics = health.metrics();
+        let office = Office { env: env.clone(), settings, ports, watches, reports, events, ticks, courier, metrics };
         tell_known_term(&office.ports, &office.settings, &candidacy).await;
         let stopping = env.tasks.stopping();
         let mut leadership = candidacy.leadership();
@@ -138,6 +142,7 @@ struct Office<O, F, R> {
     events: Option<Arc<dyn Tell>>,
     ticks: Option<Arc<Notify>>,
     courier: Arc<Courier>,
+    metrics: Arc<Metrics>,
 }
 
 impl<O, F, R> Office<O, F, R>
@@ -164,17 +169,8 @@ where
             aside: aside.clone(),
         };
         let keeping = self.env.tasks.spawn(keeper.run());
-        let reporting = self.reports.clone().map(|reports| {
-            let reporter = Reporter {
-                ports: Arc::clone(&self.ports),
-                reports,
-                guard: guard.clone(),
-                clock: self.env.clock.clone(),
-                settings: Arc::clone(&self.settings),
-                courier: Arc::clone(&self.courier),
-            };
-            self.env.tasks.spawn(reporter.run())
-        });
+        self.metrics.leads(true);
+        let reporting = self.report(guard, &aside);
         let controller = Controller {
             ports: Arc::clone(&self.ports),
             watches: self.watches.clone(),
@@ -191,7 +187,23 @@ where
             task.abort();
             let _ = task.await;
         }
+        self.metrics.leads(false);
         ended
+    }
+
+    /// Starts the tasks that write reports.
+    fn report(&self, guard: &LeaseGuard, aside: &Aside) -> Vec<JoinHandle<Option<()>>> {
+        let Some(reports) = self.reports.clone() else { return Vec::new() };
+        let (ports, settings) = (Arc::clone(&self.ports), Arc::clone(&self.settings));
+        let desk =
+            Desk { reports, guard: guard.clone(), clock: self.env.clock.clone(), courier: Arc::clone(&self.courier) };
+        let reporter = Reporter { ports: Arc::clone(&ports), desk: desk.clone(), settings: Arc::clone(&settings) };
+        let mut tasks = vec![self.env.tasks.spawn(reporter.run())];
+        if settings.monitor.is_on() {
+            let (watches, aside, metrics) = (self.watches.clone(), aside.clone(), Arc::clone(&self.metrics));
+            tasks.push(self.env.tasks.spawn(Monitor { ports, desk, settings, watches, aside, metrics }.run()));
+        }
+        tasks
     }
 }
 

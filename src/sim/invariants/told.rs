@@ -87,7 +87,8 @@ fn rewritten(before: &Value, after: &Value) -> Option<String> {
         return Some(format!("it was over ({:?}), and is {:?} now", end(before), end(after)));
     }
     let verdict = object::text(before, "/status/verdict");
-    if !verdict.is_empty() && verdict != object::text(after, "/status/verdict") {
+    // A post-check or a sweep that is red goes on until it is clear.
+    if !matches!(verdict, "" | "blocked" | "unknown") && verdict != object::text(after, "/status/verdict") {
         return Some(format!("its verdict was {verdict}, and is another one now"));
     }
     let (old, new) = (list(before, "/status/outbox"), list(after, "/status/outbox"));

@@ -3,12 +3,13 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use maint_core::api::names::ANNOTATION_PROVEN;
 use maint_core::config::{PodAction, Settings};
 use serde_json::{Value, json};
 
 use super::Scenario;
 use crate::store::http::Inner;
-use crate::store::object;
+use crate::store::{ObjectKey, object};
 use crate::world::{self, fixture};
 
 /// Three servers as k3s has them, Longhorn with two volumes, an autoscaler of CoreDNS, applications with budgets and
@@ -33,6 +34,16 @@ pub fn healthy(inner: &mut Inner, seed: u64, now: Timestamp) {
     objects.extend(fixture::application("default", "free", &json!({"app": "free"}), 4).into_iter().take(1));
     for object in objects {
         inner.store.seed(object, now);
+    }
+}
+
+/// As if maint had been there for a while: the present boots of these nodes were found good.
+pub(super) fn prove(inner: &mut Inner, nodes: &[&str], now: Timestamp) {
+    for name in nodes {
+        inner.store.edit(&ObjectKey::node(name), |node| {
+            let proof = json!({"bootID": node["status"]["nodeInfo"]["bootID"], "at": object::seconds(now)});
+            object::annotate(node, ANNOTATION_PROVEN, &proof.to_string());
+        });
     }
 }
 
@@ -67,6 +78,8 @@ pub fn pace() -> world::Settings {
 pub fn settings(scenario: &Scenario) -> Settings {
     let mut settings = quick(Settings::default());
     settings.action.pod = PodAction { enabled: true, image: "sim@sha256:00".to_owned(), ..PodAction::default() };
+    // These nights compare how one run ends; those of kured and the rounds have the monitor.
+    (settings.monitor.post_check, settings.monitor.sweep_seconds) = (false, 0);
     (scenario.configure)(&mut settings);
     settings
 }

@@ -74,6 +74,7 @@ impl Opening {
     const fn resource(&self) -> (&'static str, &'static str, &'static str) {
         match self.watched {
             Watched::Records => ("maint.dev", "v1alpha1", "maintenances"),
+            Watched::ApiServers => ("discovery.k8s.io", "v1", "endpointslices"),
             Watched::Node(_) => ("", "v1", "nodes"),
             Watched::PodsOn(_) => ("", "v1", "pods"),
             Watched::Budgets => ("policy", "v1", "poddisruptionbudgets"),
@@ -87,6 +88,7 @@ impl Opening {
         let fields = match &self.watched {
             Watched::Records | Watched::DaemonSets | Watched::Budgets => String::new(),
             Watched::PodsOn(node) => format!("spec.nodeName={node}"),
+            Watched::ApiServers => "metadata.name=kubernetes".to_owned(),
             Watched::Node(name) => format!("metadata.name={name}"),
         };
         Ok(WatchRequest {

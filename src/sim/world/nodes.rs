@@ -112,8 +112,9 @@ pub fn server_slice(state: &State, store: &Store) -> Vec<Write> {
     match store.object(&key) {
         Some(slice) => {
             let mut new = Value::clone(slice);
-            if let Some(map) = new.as_object_mut() {
-                map.insert("endpoints".to_owned(), Value::Array(endpoints));
+            new["endpoints"] = Value::Array(endpoints);
+            if new != **slice {
+                new["metadata"]["generation"] = json!(slice["metadata"]["generation"].as_i64().unwrap_or(1) + 1);
             }
             vec![Write::Put(key, new)]
         }

@@ -96,8 +96,7 @@ async fn manifests_are_accepted(cluster: Arc<Cluster>) -> Result<()> {
 const UNUSED: &[(&str, &str, &str, &str)] = &[
     ("list", "persistentvolumes", "", "a pod with a claim on the node, of which this cluster has none"),
     ("create", "maintenances", "", "wishes of kured: `kured::a_night_by_the_manifests`"),
-    ("create", "maintenancereports", "", "windows that end: `kured::a_night_by_the_manifests`"),
-    ("update", "maintenancereports/status", "", "windows that end: `kured::a_night_by_the_manifests`"),
+    ("delete", "maintenancereports", "", "more than twenty that are clear: `power::between_runs`"),
     (
         "patch",
         "configmaps",
@@ -197,6 +196,8 @@ fn ensure_no_right_is_spare(log: &Log) -> Result<()> {
             });
             match (used, known) {
                 (false, false) => wrong.push(format!("{verb} {resource} in {:?} was never used", grant.place)),
+                // A leader writes its state again after a minute, which a run may or may not take.
+                (true, true) if resource == "configmaps" => {}
                 (true, true) => wrong.push(format!("{verb} {resource} is used: take it off the list")),
                 _ => {}
             }

@@ -186,12 +186,7 @@ async fn counted(partners: &Partners) -> Result<()> {
         ensure!(!asked.0.is_empty() && refused.is_empty(), "{who} was refused: {refused:?}");
     }
     let all = log.by(&service);
-    for (verb, resource) in [
-        ("create", "maintenances"),
-        ("create", "maintenancereports"),
-        ("update", "maintenancereports/status"),
-        ("patch", "configmaps"),
-    ] {
+    for (verb, resource) in [("create", "maintenances"), ("patch", "configmaps")] {
         ensure_used(verb, resource, &partners.cluster.audit_since("")?.by(&service))?;
     }
     println!("figure kured.cluster_night_requests {} requests", all.0.len());
@@ -237,6 +232,7 @@ async fn reports(partners: &mut Partners, count: usize) -> Result<Vec<Value>> {
     partners.maint.stop(&leader);
     let reports = wait::until(REPORT, format!("{count} reports"), || async {
         let mut reports = partners.cluster.any_client().await?.list(REPORTS).await?;
+        reports.retain(|report| report["spec"]["kind"] == "window");
         reports.retain(|report| report["status"]["verdict"].as_str().is_some_and(|verdict| !verdict.is_empty()));
         let verdicts: Vec<_> = reports.iter().map(|one| (opening(one), &one["status"]["verdict"])).collect();
         ensure!(reports.len() == count, "{verdicts:?}");

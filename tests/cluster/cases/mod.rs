@@ -13,6 +13,7 @@ mod kured_faults;
 mod kured_night;
 mod kured_partner;
 mod plane;
+mod power;
 mod reboots;
 mod run;
 mod run_leaders;
@@ -66,6 +67,7 @@ pub fn all() -> Vec<Case> {
         run::cases(),
         drain::cases(),
         deploy::cases(),
+        power::cases(),
         kured_night::cases(),
         kured_faults::cases(),
     ]

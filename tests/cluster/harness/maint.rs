@@ -45,6 +45,8 @@ pub struct Maint {
     config: PathBuf,
     /// The settings but for their top.
     tables: String,
+    /// The setting `monitor`, unless the top has it.
+    monitor: &'static str,
     kubeconfigs: BTreeMap<String, PathBuf>,
     replicas: BTreeMap<String, Process>,
     /// Flags of every replica.
@@ -59,7 +61,7 @@ impl Maint {
 
     /// The same with further keys of the settings' top.
     pub async fn install_with(cluster: &Arc<Cluster>, run: &[(&str, u64)], top: &str) -> Result<Self> {
-        let mut maint = Self::settings(cluster, run, top).await?;
+        let mut maint = Self::settings(cluster, run, top, settings::NO_MONITOR).await?;
         maint.objects().await?;
         Ok(maint)
     }
@@ -72,7 +74,7 @@ impl Maint {
 
     /// The same with further keys of the settings' top.
     pub async fn of_manifests_with(cluster: &Arc<Cluster>, top: &str) -> Result<Self> {
-        let mut maint = Self::settings(cluster, &[], top).await?;
+        let mut maint = Self::settings(cluster, &[], top, settings::MONITOR).await?;
         for name in REPLICAS {
             maint.kubeconfigs.insert(name.to_string(), cluster.kubeconfig_for(NAMESPACE, "maint").await?);
         }
@@ -80,7 +82,7 @@ impl Maint {
         Ok(maint)
     }
 
-    async fn settings(cluster: &Arc<Cluster>, run: &[(&str, u64)], top: &str) -> Result<Self> {
+    async fn settings(cluster: &Arc<Cluster>, run: &[(&str, u64)], top: &str, monitor: &'static str) -> Result<Self> {
         let webhooks = Webhooks::start().await?;
         let folder = cluster.folder().join("maint");
         fs::create_dir_all(&folder)?;
@@ -91,6 +93,7 @@ impl Maint {
             webhooks,
             config,
             tables: text,
+            monitor,
             kubeconfigs: BTreeMap::new(),
             replicas: BTreeMap::new(),
             flags: Vec::new(),
@@ -101,7 +104,8 @@ impl Maint {
 
     /// Writes the settings anew with other keys at their top; a replica reads them when it starts.
     pub fn write_settings(&self, top: &str) -> Result<()> {
-        let text = format!("namespace = \"{NAMESPACE}\"\n{top}\n{}", self.tables);
+        let monitor = if top.contains("monitor =") { "" } else { self.monitor };
+        let text = format!("namespace = \"{NAMESPACE}\"\n{monitor}\n{top}\n{}", self.tables);
         fs::write(&self.config, text).with_context(|| format!("cannot write {}", self.config.display()))
     }
 

@@ -13,6 +13,11 @@ use super::webhooks::Webhooks;
 /// a write may take: 11 s are left just before a renewal.
 const ELECTION: &str = "[election]\nlease_seconds = 15\nrenew_deadline_seconds = 12\nretry_seconds = 1\n";
 
+/// An installation by the manifests looks at the cluster between runs, as every real one does.
+pub const MONITOR: &str = "monitor = { look_seconds = 3 }";
+/// Cases of one run count its requests and messages, and need not wait for a first post-check.
+pub const NO_MONITOR: &str = "monitor = { post_check = false, sweep_seconds = 0 }";
+
 /// Short times, so that a run is over in half a minute.
 const RUN: [(&str, u64); 9] = [
     ("start_timeout_seconds", 90),

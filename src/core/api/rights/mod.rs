@@ -140,6 +140,13 @@ const SERVICE: &[Row] = &[
     (CLUSTER, all(names::GROUP, "maintenances/status"), &["update"], "the state of a run"),
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["create"], "reports and post-checks"),
     (CLUSTER, all(names::GROUP, "maintenancereports/status"), &["update"], "reports and post-checks"),
+    (CLUSTER, all(names::GROUP, "maintenancereports"), &["delete"], "old post-checks and sweeps that are clear"),
+    (
+        Place::Namespace("default"),
+        named("discovery.k8s.io", "endpointslices", &["kubernetes"]),
+        &["watch"],
+        "wake up when an API server leaves or comes back",
+    ),
     (IN_OWN, all(COORDINATION, "leases"), &["create"], "the leader's Lease; RBAC cannot narrow create to a name"),
     (IN_OWN, named(COORDINATION, "leases", &[names::LEASE]), &["get", "update"], "the leader's Lease"),
     (IN_OWN, all("", "configmaps"), &["create"], "maint-state; RBAC cannot narrow create to a name"),
@@ -204,6 +211,7 @@ const OPERATOR: &[Row] = &[
         &["patch"],
         "hold and release a node; RBAC cannot narrow it to an annotation, so it also cordons, labels and taints",
     ),
+    (CLUSTER, all(names::GROUP, "maintenancereports"), &["patch"], "accept a post-check that is not clear"),
     (IN_OWN, all("", "configmaps"), &["create"], "the first halt; RBAC cannot narrow create to a name"),
     (IN_OWN, named("", "configmaps", &[names::CONTROL_CONFIG_MAP]), &["patch"], "halt and unhalt"),
 ];

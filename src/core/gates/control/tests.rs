@@ -275,31 +275,31 @@ fn post_checks() {
             |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("blocked"))]),
             Block,
             PostCheckRed,
-            "the post-check p of 2026-11-30T00:59:00Z ended blocked: repair what it names, then run `maint post-check`",
+            "a post-check is blocked: `maint report p` tells",
         ),
         (
             "unknown is red",
             |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("unknown"))]),
             Block,
             PostCheckRed,
-            "ended unknown",
+            "is unknown",
         ),
         (
             "a word of another version is red",
             |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("Clear"))]),
             Block,
             PostCheckRed,
-            "ended Clear",
+            "is Clear",
         ),
         (
             "running",
             |c| c.facts.maintenance_reports = good(&[report("p", "post-check", 60, None)]),
             Block,
             PostCheckRunning,
-            "the post-check p has been running since 2026-11-30T00:59:00Z; if nobody runs it any more",
+            "a post-check is running: `maint report p` tells",
         ),
         (
-            "the latest counts, in whatever order",
+            "a later one that is clear ends no other",
             |c| {
                 c.facts.maintenance_reports = good(&[
                     report("new", "post-check", 60, Some("clear")),
@@ -307,9 +307,9 @@ fn post_checks() {
                     report("older", "post-check", 6_000, None),
                 ]);
             },
-            Pass,
-            Reason::Passed,
-            "no post-check",
+            Block,
+            PostCheckRed,
+            "is blocked",
         ),
         (
             "of the same second the worse",
@@ -321,7 +321,7 @@ fn post_checks() {
             },
             Block,
             PostCheckRed,
-            "the post-check b",
+            "maint report b",
         ),
         (
             "reports of windows are none",

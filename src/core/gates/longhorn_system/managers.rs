@@ -84,9 +84,12 @@ fn none_runs(system: &System<'_>, node: &str) -> Option<Problem> {
 fn lists_foreign_engine(system: &System<'_>, manager: &InstanceManager) -> Option<Problem> {
     let input = system.input;
     let asked = input.moment == Moment::Start && input.strategy == Strategy::Drain && system.is_target(&manager.node);
-    if !asked {
-        return None;
-    }
+    // A post-check names it while there is time: nothing is broken before that node's next drain.
+    let worth = match asked {
+        true => Status::Block,
+        false if input.target == crate::post_check::NO_NODE => Status::Warn,
+        false => return None,
+    };
     let foreign = |name: &str| match system.volume_of_engine(name) {
         // Between two states, or between two nodes, gate `longhorn-volumes` speaks.
         Some(volume) if !volume.migration_node.is_empty() => None,
@@ -103,5 +106,5 @@ fn lists_foreign_engine(system: &System<'_>, manager: &InstanceManager) -> Optio
         manager.metadata.name, manager.node
     );
     let evidence = Evidence::new(object(manager), "status.instanceEngines", name, "engines of volumes attached here");
-    Some(Problem::new(Status::Block, Reason::LonghornInstanceManagerOrphaned, message, evidence))
+    Some(Problem::new(worth, Reason::LonghornInstanceManagerOrphaned, message, evidence))
 }

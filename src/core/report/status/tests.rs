@@ -76,6 +76,7 @@ impl World {
             config_maps: self.config_maps.clone(),
             daemon_sets: self.daemon_sets.clone(),
             maintenances: self.maintenances.clone(),
+            maintenance_reports: known(Vec::new()),
             ..Facts::default()
         };
         let settings = Settings::parse(self.settings.unwrap_or_default(), "f").expect("settings");

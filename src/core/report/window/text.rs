@@ -63,6 +63,9 @@ fn worth(verdict: &str) -> Status {
 /// The report as text.
 #[must_use]
 pub fn report_text(report: &MaintenanceReport, paint: Paint, now: Timestamp) -> String {
+    if crate::monitor::is_ours(report) {
+        return super::super::monitor::text(report, paint, now);
+    }
     let name = report.metadata.name.as_deref().unwrap_or_default();
     let Some(status) = report.status.as_ref().filter(|status| !status.verdict.is_empty()) else {
         return format!("{} {}\n", paint.mark(Status::Unknown), tame(&format!("{name} is being made")));
@@ -139,7 +142,7 @@ mod tests {
             starts_at: "2026-11-30T01:00:00Z".into(),
             ends_at: "2026-11-30T05:00:00Z".into(),
         };
-        let spec = MaintenanceReportSpec { kind: "window".into(), window: Some(window) };
+        let spec = MaintenanceReportSpec { kind: "window".into(), window: Some(window), accepted: None };
         let mut report = MaintenanceReport::new("window-nightly-2026-11-30", spec);
         report.status = Some(MaintenanceReportStatus {
             verdict: "attention".into(),

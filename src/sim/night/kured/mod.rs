@@ -58,7 +58,7 @@ pub struct KuredNight {
     pub at_rest: bool,
     /// The records, in the order in which they were created.
     pub records: Vec<Maintenance>,
-    /// The reports.
+    /// The reports of windows.
     pub reports: Vec<MaintenanceReport>,
     /// Kinds of messages that were delivered; each id once.
     pub delivered: Vec<String>,
@@ -139,6 +139,7 @@ impl Scene {
         let world = {
             let mut inner = cluster.lock();
             super::cluster::healthy(&mut inner, plan.seed, clock.now());
+            super::cluster::prove(&mut inner, &NODES, clock.now());
             inner.store.seed(cluster::daemon_set(&flags), clock.now());
             prepare(&mut inner, clock.now());
             for (name, node) in REPLICAS.iter().zip(seats.into_iter().flatten()) {
@@ -222,7 +223,7 @@ impl Scene {
 
     fn reports(&self) -> Vec<MaintenanceReport> {
         let inner = self.stage.cluster.lock();
-        let all = inner.store.all("maint.dev", "maintenancereports");
+        let all = inner.store.all("maint.dev", "maintenancereports").filter(|one| one["spec"]["kind"] == "window");
         all.filter_map(|one| serde_json::from_value(Value::clone(one)).ok()).collect()
     }
 }

@@ -61,6 +61,9 @@ impl<'a> Duty<'a> {
             for record in &records {
                 self.looks_after(record).await;
             }
+            if end::unproven(self.stage).iter().any(|why| why.contains(Reason::CoreDNSReplicasColocated.as_str())) {
+                self.spreads_dns().await;
+            }
             self.goes_on().await;
             sleep(LOOK).await;
         }

@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 use super::{Shape, is_active, next_wanted, records};
-use crate::invariants::views::{changes, is_cordoned, owner, phase};
+use crate::invariants::views::{boot_id, changes, is_cordoned, owner, phase};
 use crate::invariants::{self, History, Objects, Rules, Violation};
 use crate::kinds::FaultKind;
 use crate::night::{NOTICE, Stage, begin, replica};
@@ -122,6 +122,7 @@ pub(super) fn left(stage: &Stage, shape: &Shape) -> Vec<String> {
             left.push(format!("record {} is not at rest", object::name(record)));
         }
     }
+    left.extend(unproven(stage));
     stage.with(|world, inner, _| {
         let marked = inner.store.all("", "nodes").filter(|node| is_cordoned(node) || owner(node).is_some());
         left.extend(marked.map(|node| format!("node {} is not given back", object::name(node))));
@@ -134,4 +135,18 @@ pub(super) fn left(stage: &Stage, shape: &Shape) -> Vec<String> {
         );
     });
     left
+}
+
+/// Boots without their proof, and post-checks or sweeps that are not clear and told.
+pub(super) fn unproven(stage: &Stage) -> Vec<String> {
+    let inner = stage.cluster.lock();
+    let is_proven =
+        |node: &Value| object::annotation(node, "maint.dev/proven").is_some_and(|proof| proof.contains(boot_id(node)));
+    let nodes = inner.store.all("", "nodes").filter(|node| !is_proven(node));
+    let open = inner.store.all("maint.dev", "maintenancereports").filter(|report| {
+        let told = list(report, "/status/outbox").iter().all(|entry| entry.at("/deliveredTo/0").is_some());
+        object::text(report, "/spec/kind") != "window" && !(told && object::text(report, "/status/verdict") == "clear")
+    });
+    let open = open.map(|report| format!("a report is not at rest: {}", object::text(report, "/status/message")));
+    nodes.map(|node| format!("node {} is not proven", object::name(node))).chain(open).collect()
 }

@@ -64,6 +64,7 @@ impl Mishap<'_> {
             FaultKind::PrimaryDies => self.delete_pod("cnpg.io/instanceRole", "primary").await?,
             FaultKind::MetricsGone => self.delete_pod("k8s-app", METRICS_SERVER).await?,
             FaultKind::K3sRestarts => stage.with(|world, inner, now| world.restart_k3s(inner, node, RESTART, now)),
+            FaultKind::PowerCut => power_cycle(stage, self.lasts).await,
             FaultKind::BootsTwice => {
                 let when = random.one_of(["Verifying", "Settling"]);
                 let record = self.awaited(|record| phase(record) == when).await?;
@@ -198,8 +199,26 @@ impl Mishap<'_> {
     /// Settings are read at the start of a process, so new ones replace both.
     fn roll_out(&self, settings: Option<Settings>) {
         *self.stage.edited.lock().unwrap_or_else(PoisonError::into_inner) = settings.map(Arc::new);
-        for name in REPLICAS {
-            self.stage.cluster.lock().faults.stop(name);
-        }
+        kill_replicas(self.stage);
+    }
+}
+
+pub(super) fn kill_replicas(stage: &Stage) {
+    for name in REPLICAS {
+        stage.cluster.lock().faults.stop(name);
+    }
+}
+
+/// Every node and the service go down at once; after a while the power is back.
+pub(super) async fn power_cycle(stage: &Stage, dark: Duration) {
+    let nodes: Vec<String> =
+        stage.cluster.lock().store.all("", "nodes").map(|node| object::name(node).to_owned()).collect();
+    for node in &nodes {
+        stage.with(|world, inner, now| world.power_off(inner, node, now));
+    }
+    kill_replicas(stage);
+    sleep(dark).await;
+    for node in &nodes {
+        stage.with(|world, _, now| world.power_on(node, now));
     }
 }

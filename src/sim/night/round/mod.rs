@@ -2,11 +2,14 @@
 //!
 //! Copies of volumes fail with their node and come back after the uncordon, a database moves its primary, the autoscaler
 //! goes blind with the metrics server. A [`Shape`] says what there is, `mishaps` what goes wrong. When trouble stops, the
-//! person on `duty` does what the messages advise; then every wish must come true, and the cluster be whole.
+//! person on `duty` does what the messages advise; then every wish must come true, the cluster be whole, and every
+//! boot proven.
 
 mod duty;
 mod end;
 mod mishaps;
+#[cfg(test)]
+mod power;
 mod shape;
 #[cfg(test)]
 mod tests;
@@ -38,6 +41,21 @@ const LOOK: Duration = Duration::from_secs(3);
 
 /// Plays one round. Needs a tokio runtime of one thread whose time is paused.
 pub async fn play(shell: Shell, shape: &Shape, plan: &Plan) -> Round {
+    let people = async |stage: &Stage| {
+        let mut duty = duty::Duty::begin(stage, shape);
+        tokio::select! {
+            biased;
+            () = mishaps::reign(stage, shape) => {}
+            never = duty.works() => match never {},
+        }
+        duty.mends().await;
+        let_replicas_thaw(stage).await;
+    };
+    live(shell, shape, plan, people).await
+}
+
+/// World and service live until the people are done.
+async fn live(shell: Shell, shape: &Shape, plan: &Plan, people: impl AsyncFnOnce(&Stage)) -> Round {
     let cluster = Cluster::new(plan.seed, Clock::starting_at(begin()), 3);
     let world = shape.build(&mut cluster.lock(), plan.seed, begin());
     let initial = cluster.lock().store.snapshot();
@@ -45,20 +63,10 @@ pub async fn play(shell: Shell, shape: &Shape, plan: &Plan) -> Round {
     let stage = Arc::new(Stage::of(shell, cluster, Arc::new(Mutex::new(world)), shape.settings(), plan));
     let night = async {
         sleep(WARM_UP).await;
-        let mut duty = duty::Duty::begin(&stage, shape);
-        let people = async {
-            tokio::select! {
-                biased;
-                () = mishaps::reign(&stage, shape) => {}
-                never = duty.works() => match never {},
-            }
-            duty.mends().await;
-            let_replicas_thaw(&stage).await;
-        };
         tokio::select! {
             biased;
             () = stage.serve() => {}
-            () = people => {}
+            () = people(&stage) => {}
         }
     };
     tokio::select! {

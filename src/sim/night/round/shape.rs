@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
 use maint_core::api::{Moment, Policy};
-use maint_core::config::{Settings, WhenHealed};
+use maint_core::config::{MonitorSettings, Settings, WhenHealed};
 use maint_core::gates::GATES;
 use serde_json::{Value, json};
 
@@ -110,6 +110,8 @@ impl Shape {
     pub(super) fn settings(&self) -> Settings {
         let mut settings = cluster::settings(&scenario::WELL);
         scenario::window(&mut settings, "01:00", "08:00");
+        settings.monitor =
+            MonitorSettings { post_check_timeout_seconds: 180, sweep_seconds: 120, ..MonitorSettings::default() };
         settings.max_nodes_per_window = 5;
         settings.run.when_healed = self.when_healed;
         settings.run.drain_timeout_seconds = 180;

@@ -53,14 +53,14 @@ pub fn cases() -> Vec<Case> {
 
 /// What a run of maint did.
 #[derive(Debug)]
-struct Run {
-    exit: i32,
-    stdout: String,
+pub struct Run {
+    pub exit: i32,
+    pub stdout: String,
     stderr: String,
 }
 
 /// Runs maint in the hub, with nothing of this machine in its environment.
-async fn maint(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<Run> {
+pub async fn maint(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<Run> {
     let mut command = Command::new(cluster.maint_binary()?);
     command.env_clear().env("LANG", "C.UTF-8").env("KUBECONFIG", kubeconfig).args(arguments);
     let output = cluster.run_in_hub(command, MAINT).await?;
@@ -74,7 +74,7 @@ async fn maint(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Resu
 /// What `maint check` answered, for programs and for people.
 #[derive(Debug)]
 struct Answer {
-    exit: i32,
+    pub exit: i32,
     report: Value,
     text: String,
 }

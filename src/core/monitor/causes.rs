@@ -1,0 +1,126 @@
+//! What came back without a run of ours.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+
+use super::boots::Boots;
+use super::{Input, reports};
+use crate::api::names::ANNOTATION_PROVEN;
+use crate::api::{Phase, ReportKind};
+use crate::facts::Node;
+use crate::gates::nodes::is_ignored;
+use crate::matrix::Readiness;
+use crate::plan::{after, is_proven};
+use crate::post_check::some_of;
+
+/// Nodes and records are read side by side: for so many seconds a record may show a success whose proof the node does
+/// not show yet.
+const SKEW_SECONDS: i64 = 30;
+
+/// API servers that were seen away, and when last.
+pub(super) type Away = BTreeMap<String, Timestamp>;
+
+/// What no post-check knows of yet.
+#[derive(Default)]
+pub(super) struct Causes<'a> {
+    /// Nodes of which an earlier boot is known.
+    pub booted: Vec<&'a Node>,
+    /// Nodes that nobody has looked at: new ones, or all on the first day.
+    pub new: Vec<&'a Node>,
+    /// API servers that were away and are ready again.
+    pub servers: Vec<&'a str>,
+    /// Those are all the nodes that count.
+    every_node: bool,
+}
+
+impl Causes<'_> {
+    /// Something was there, went and came back.
+    pub(super) fn is_a_return(&self) -> bool {
+        !self.booted.is_empty() || !self.servers.is_empty()
+    }
+
+    /// A worker's boot can break its own paths; an API server's start, those to every node.
+    pub(super) fn concerns_all(&self) -> bool {
+        self.every_node || !self.servers.is_empty() || self.nodes().any(Node::is_control_plane)
+    }
+
+    pub(super) fn nodes(&self) -> impl Iterator<Item = &Node> {
+        self.booted.iter().chain(&self.new).copied()
+    }
+
+    /// Empty where there is no cause.
+    pub(super) fn sentence(&self) -> String {
+        if self.every_node && self.new.is_empty() {
+            return "every node booted".to_owned();
+        }
+        if self.every_node && self.booted.is_empty() {
+            return "no node was proven yet".to_owned();
+        }
+        fn names<'a>(nodes: &[&'a Node]) -> Vec<&'a str> {
+            nodes.iter().map(|node| node.metadata.name.as_str()).collect()
+        }
+        let parts = [
+            ("", names(&self.booted), " booted, and no run proved it"),
+            ("first look at ", names(&self.new), ""),
+            ("API server ", self.servers.clone(), " came back"),
+        ];
+        let parts = parts.iter().filter(|(_, names, _)| !names.is_empty());
+        parts.map(|(before, names, after)| format!("{before}{}{after}", some_of(names))).collect::<Vec<_>>().join("; ")
+    }
+}
+
+/// Without the records nobody can tell what a run did; what came back is then found by a later look.
+pub(super) fn find<'a>(input: &Input<'a>, away: &mut Away) -> Causes<'a> {
+    if !input.settings.monitor.post_check {
+        return Causes::default();
+    }
+    note_who_is_away(input, away);
+    if input.facts.maintenances.known().is_none() {
+        return Causes::default();
+    }
+    let checks = reports::of_kind(input.reports, ReportKind::PostCheck);
+    let known =
+        Boots::of(checks.filter_map(|report| report.status.as_ref()?.check.as_ref()).flat_map(|one| &one.boots));
+    let (in_flight, succeeded) = (input.in_flight(), successes(input));
+    let counted = || input.facts.nodes.good().filter(|node| !is_ignored(input.settings, node));
+    let (booted, new): (Vec<&Node>, Vec<&Node>) = counted()
+        .filter(|node| !node.boot_id.is_empty() && !is_proven(node) && !known.has_boot(node))
+        .filter(|node| {
+            let name = node.metadata.name.as_str();
+            let just_now = |at: &Timestamp| (*at..after(*at, SKEW_SECONDS)).contains(&input.now);
+            !in_flight.contains(name) && !succeeded.get(name).is_some_and(just_now)
+        })
+        .partition(|node| node.metadata.annotations.contains_key(ANNOTATION_PROVEN) || known.has_node(node));
+    let mut servers = Vec::new();
+    for server in input.facts.api_servers.known().into_iter().flatten() {
+        let node = server.node.as_deref().unwrap_or_default();
+        // A run that has the node may still prove the return; if it is put back instead, it is ours to prove.
+        if server.readiness == Readiness::Ready
+            && !in_flight.contains(node)
+            && away.remove(&server.name).is_some_and(|seen| succeeded.get(node).is_none_or(|at| *at < seen))
+        {
+            servers.push(server.name.as_str());
+        }
+    }
+    let due = booted.len() + new.len();
+    Causes { booted, new, servers, every_node: due > 0 && due == counted().count() }
+}
+
+fn note_who_is_away(input: &Input<'_>, away: &mut Away) {
+    let Some(servers) = input.facts.api_servers.known() else { return };
+    away.retain(|name, _| servers.iter().any(|server| server.name == *name));
+    for server in servers {
+        if matches!(server.readiness, Readiness::NotReady { .. } | Readiness::Unreachable { .. }) {
+            away.insert(server.name.clone(), input.now);
+        }
+    }
+}
+
+/// When a run last succeeded, by node.
+fn successes<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Timestamp> {
+    let runs = input.facts.maintenances.good().filter(|run| run.phase == Phase::Succeeded.as_str());
+    let mut ends: Vec<_> = runs.filter_map(|run| Some((run.node_name.as_str(), run.step_started?))).collect();
+    ends.sort_unstable();
+    ends.into_iter().collect()
+}

@@ -1,0 +1,141 @@
+//! The service's post-check: running until all is whole and stayed so, red from its deadline until then.
+
+use jiff::Timestamp;
+
+use super::Input;
+use super::boots::{Boots, MAX_BOOTS, digest};
+use super::causes::Causes;
+use super::reports::{self, Update, acceptance, is_red};
+use crate::api::record::{EvidenceRecord, FindingRecord, OutlookRecord};
+use crate::api::{CheckRecord, Heals, MessageKind, ReportKind};
+use crate::gates::Verdict;
+use crate::matrix::CellVerdict;
+use crate::plan::{after, parse_time, stamp};
+use crate::post_check::{Line, PostCheck, examine};
+
+/// Pieces of evidence that a report keeps of each line.
+const EVIDENCE: usize = 5;
+
+/// Since when every look found all whole.
+pub(super) type Settling = Option<Timestamp>;
+
+/// The post-check that is open or begins, as it should be now.
+pub(super) fn step(input: &Input<'_>, causes: &Causes<'_>, settling: &mut Settling) -> Option<Update> {
+    let whole_since = settling.take();
+    let is_open = reports::open(input.reports, ReportKind::PostCheck).is_some();
+    if !is_open && !causes.is_a_return() && causes.new.is_empty() {
+        return None;
+    }
+    let mut update = reports::open_or_new(input, ReportKind::PostCheck);
+    let check = match update.1.check.take() {
+        // New nodes wait for the next one: where they join all the time this one would never end.
+        Some(mut check) if !causes.is_a_return() => {
+            *settling = judge(input, &mut update, &mut check, whole_since);
+            check
+        }
+        before => begin(input, causes, &mut update, before),
+    };
+    update.1.check = Some(check);
+    Some(update)
+}
+
+/// Writes down what is to be proven. Only later looks count, so that all they see is younger than those boots.
+fn begin(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Option<CheckRecord>) -> CheckRecord {
+    let (report, status) = update;
+    let mut check = before.unwrap_or_default();
+    let cause = Some(causes.sentence()).filter(|sentence| !sentence.is_empty());
+    // A report that is there without a cause: a person made it, or a leader died between its two writes.
+    check.all_nodes |= causes.concerns_all() || (check.round == 0 && report.metadata.uid.is_some());
+    check.routine = !check.all_nodes && !causes.is_a_return();
+    check.cause = cause.unwrap_or_else(|| "its report was created".to_owned());
+    check.round += 1;
+    let known = Boots::of(&check.boots);
+    let kept = input.facts.nodes.good().filter(|node| known.has_boot(node));
+    let mut nodes: Vec<_> = causes.booted.iter().copied().chain(kept).chain(causes.new.iter().copied()).collect();
+    nodes.truncate(MAX_BOOTS);
+    check.boots = nodes.into_iter().map(digest).collect();
+    // A node that boots again and again must not put off the message.
+    if is_red(status) || check.deadline.is_none() {
+        check.deadline = Some(stamp(after(input.now, input.settings.monitor.post_check_timeout_seconds)));
+    }
+    // Who accepted it has to learn that it stops runs again.
+    if acceptance(report).is_some() {
+        check.told.clear();
+    }
+    check.findings.clear();
+    status.verdict.clear();
+    status.message = format!("post-check ({}): begun", check.cause);
+    check
+}
+
+fn judge(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, whole_since: Settling) -> Settling {
+    let found = look(input, check);
+    let findings: Vec<FindingRecord> = found.lines.iter().map(kept).collect();
+    if !reports::are_alike(&check.findings, &findings) {
+        check.findings.clone_from(&findings);
+    }
+    if found.verdict != Verdict::Clear {
+        not_whole(input, update, check, found.verdict, &findings);
+        return None;
+    }
+    let (since, settle) = (whole_since.unwrap_or(input.now).min(input.now), input.settings.run.settle_for_seconds);
+    if input.now < after(since, settle) {
+        update.1.message = format!("post-check ({}): all is whole, and must stay so for {settle} s", check.cause);
+        return Some(since);
+    }
+    let paths = input.facts.matrix.known().map_or_else(String::new, |matrix| {
+        let green = matrix.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
+        format!(", matrix {green}/{}", matrix.cells.len())
+    });
+    update.1.verdict = Verdict::Clear.to_string();
+    update.1.message = format!("post-check ({}): all is whole and stayed so for {settle} s{paths}", check.cause);
+    (check.findings, check.deadline) = (findings, None);
+    if !check.routine || !update.1.outbox.is_empty() {
+        reports::tell(update, MessageKind::PostCheck, &[], input);
+    }
+    None
+}
+
+fn look(input: &Input<'_>, check: &CheckRecord) -> PostCheck {
+    let boots = Boots::of(&check.boots);
+    let named = input.facts.nodes.good().filter(|node| !check.all_nodes && boots.has_node(node));
+    let names: Vec<String> = named.map(|node| node.metadata.name.clone()).collect();
+    examine(&input.asked(&names))
+}
+
+fn not_whole(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, verdict: Verdict, all: &[FindingRecord]) {
+    let faults: Vec<&FindingRecord> = all.iter().filter(|finding| finding.stops()).collect();
+    let worst = faults.first().map_or_else(String::new, |fault| format!("{} ({})", fault.gate, fault.reason));
+    let was_red = is_red(&update.1);
+    let is_late = parse_time(check.deadline.as_ref()).is_none_or(|deadline| input.now >= deadline);
+    if !was_red && (!is_late || input.a_run_is_at_work()) {
+        update.1.message = format!("post-check ({}): waits for {worst}", check.cause);
+        return;
+    }
+    let how = if verdict == Verdict::Blocked { "not whole" } else { "cannot be judged" };
+    let meanwhile = if acceptance(&update.0).is_some() { "" } else { ", and no run starts" };
+    update.1.verdict = verdict.to_string();
+    update.1.message = format!("post-check ({}): {how}: {worst}. Nothing was restarted{meanwhile}", check.cause);
+    if !was_red && faults.iter().any(|fault| !check.told.contains(&fault.reason)) {
+        check.told = faults.iter().map(|fault| fault.reason.clone()).collect();
+        reports::tell(update, MessageKind::PostCheck, &faults, input);
+    }
+}
+
+fn kept(line: &Line) -> FindingRecord {
+    let left_out = line.evidence.len().saturating_sub(EVIDENCE) + line.evidence_left_out;
+    FindingRecord {
+        gate: line.id.to_owned(),
+        status: line.status.to_string(),
+        reason: line.reason.to_string(),
+        message: line.message.clone(),
+        since: line.since.map(stamp),
+        evidence: line.evidence.iter().take(EVIDENCE).map(EvidenceRecord::from).collect(),
+        evidence_left_out: i64::try_from(left_out).ok().filter(|count| *count > 0),
+        outlook: line.until.map(|until| OutlookRecord {
+            needs: "the end of the wait".to_owned(),
+            heals: Heals::Yes.to_string(),
+            wait_ends: Some(stamp(until)),
+        }),
+    }
+}

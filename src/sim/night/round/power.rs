@@ -1,0 +1,241 @@
+//! The whole cluster goes off and on, with nobody asking for anything: what the service proves, tells and writes.
+
+use std::collections::BTreeSet;
+
+use maint_core::api::record::{FindingRecord, MaintenanceReport};
+use maint_core::gates::Verdict;
+use maint_core::monitor::verdict_of;
+use serde_json::json;
+
+use super::*;
+use crate::faults::Fault;
+use crate::night::Person;
+use crate::store::http::Inner;
+use crate::store::proxy::Cell;
+use crate::world::fixture::LONGHORN_NAMESPACE;
+use crate::world::{LEARNER_ANNOTATION, START_ANNOTATION, World};
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// Plays a script once the service has adopted the cluster; no invariant may break, and the script must end.
+fn night(shell: Shell, script: impl AsyncFnOnce(&Stage)) -> Round {
+    let shape = Shape { wanted: Vec::new(), strict: false, ..Shape::tight() };
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+    let (plan, mut ended) = (Plan { seed: 1, ..Plan::default() }, false);
+    let round = runtime.expect("a runtime").block_on(live(shell, &shape, &plan, async |stage| {
+        all_is_proven(stage).await;
+        assert_eq!(stage.mail.kinds(), ["post-check"], "the first day is one post-check");
+        script(stage).await;
+        ended = true;
+    }));
+    assert!(
+        ended && round.violations.is_empty(),
+        "{:?}\n{:?}\n{:#?}",
+        round.violations,
+        round.left,
+        round.history.mail
+    );
+    round
+}
+
+fn reports(stage: &Stage) -> Vec<MaintenanceReport> {
+    let inner = stage.cluster.lock();
+    let all = inner.store.all("maint.dev", "maintenancereports");
+    all.map(|report| serde_json::from_value(Value::clone(report)).expect("a report")).collect()
+}
+
+async fn all_is_proven(stage: &Stage) {
+    sleep(LOOK).await;
+    while !end::unproven(stage).is_empty() {
+        sleep(LOOK).await;
+    }
+}
+
+/// Waits for the verdict of the report after that of the first day.
+async fn verdict(stage: &Stage) -> (Verdict, Vec<FindingRecord>) {
+    loop {
+        if let Some((verdict, report)) = reports(stage).get(1).and_then(|one| Some((verdict_of(one)?, one.clone()))) {
+            return (verdict, report.status.and_then(|status| status.check).expect("a check").findings);
+        }
+        sleep(LOOK).await;
+    }
+}
+
+/// All that the service wrote is its own, and of nodes only the proof.
+fn assert_nothing_was_touched(round: &Round) {
+    let ours = round.history.steps.iter().filter(|step| REPLICAS.contains(&step.client.as_str()));
+    let writes: Vec<_> = ours.filter(|step| !step.changes.is_empty()).collect();
+    let written: BTreeSet<&str> = writes.iter().map(|step| step.resource.as_str()).collect();
+    assert_eq!(written, ["configmaps", "events", "leases", "maintenancereports", "nodes"].into());
+    for body in writes.iter().filter(|step| step.resource == "nodes").map(|step| step.body.as_ref().expect("a body")) {
+        let (version, proof) =
+            (&body["metadata"]["resourceVersion"], &body["metadata"]["annotations"]["maint.dev/proven"]);
+        let wanted = json!({"metadata": {"resourceVersion": version, "annotations": {"maint.dev/proven": proof}}});
+        assert_eq!(body.to_string(), wanted.to_string());
+    }
+}
+
+#[test]
+fn a_planned_power_cycle_is_proven_under_the_halt_and_marked_after_it() {
+    for shell in [Shell::Typed, Shell::Api] {
+        let round = night(shell, async |stage| {
+            let person = Person::new(stage, "person");
+            person.halts(true).await;
+            mishaps::power_cycle(stage, 2 * MINUTE).await;
+            assert_eq!(verdict(stage).await.0, Verdict::Clear);
+            assert!(stage.with(|world, _, _| {
+                world.longhorn().expect("Longhorn").volumes.values().all(world::longhorn::Volume::is_whole)
+            }));
+            sleep(3 * MINUTE).await;
+            assert_eq!(end::unproven(stage).len(), 3);
+            person.halts(false).await;
+            all_is_proven(stage).await;
+            assert_eq!(reports(stage).len(), 2);
+        });
+        assert_nothing_was_touched(&round);
+        assert!(
+            round.history.mail[1].1.starts_with("post-check (every node booted): all is whole"),
+            "{:?}",
+            round.history.mail
+        );
+    }
+}
+
+fn seed(inner: &mut Inner, object: Value) {
+    inner.store.seed(object, begin()).expect("it is new");
+}
+
+/// A DaemonSet whose pods do not get Ready in this night.
+fn stuck(inner: &mut Inner, name: &str) {
+    let labels = json!({"k8s-app": name});
+    let pod = json!({"metadata": {"labels": labels, "annotations": {START_ANNOTATION: "9000"}},
+        "spec": {"containers": [{"name": "main", "image": name}]}});
+    seed(
+        inner,
+        json!({"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": name, "namespace": "kube-system"},
+        "spec": {"selector": {"matchLabels": labels}, "template": pod}}),
+    );
+}
+
+fn edit(inner: &mut Inner, key: &ObjectKey, change: fn(&mut Value)) {
+    assert!(inner.store.edit(key, change), "{key:?}");
+}
+
+/// The line that must come first, and what is left wrong at power-on.
+#[rustfmt::skip]
+const LEFT: &[(&str, fn(&mut World, &mut Inner, jiff::Timestamp))] = &[
+    ("nodes-ready", |world, inner, now| world.power_off(inner, "n3", now)),
+    ("control-plane", |_, inner, _| inner.servers[2].ready = false),
+    ("control-plane", |_, inner, _| edit(inner, &ObjectKey::node("n3"), |node| object::annotate(node, LEARNER_ANNOTATION, ""))),
+    ("kubelet-reachability", |_, inner, _| inner.cells.extend([((0, "n2".to_owned()), Cell::CutLiveKept)])),
+    ("network-agent", |_, inner, _| stuck(inner, "cilium")),
+    ("daemon-sets", |_, inner, _| stuck(inner, "exporter")),
+    ("cordons", |_, inner, _| edit(inner, &ObjectKey::node("n3"), |node| node["spec"]["unschedulable"] = json!(true))),
+    ("coredns-replicas", |_, inner, _| {
+        inner.store.remove(&ObjectKey::new("autoscaling", "horizontalpodautoscalers", "kube-system", "coredns"));
+        edit(inner, &ObjectKey::new("apps", "deployments", "kube-system", "coredns"), |dns| dns["spec"]["replicas"] = json!(1));
+    }),
+    ("longhorn-volumes", |world, _, _| world.longhorn().expect("Longhorn").settings.rebuild_step = 0),
+    ("longhorn-system", |_, inner, _| seed(inner, json!({"apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager",
+        "metadata": {"name": "orphan", "namespace": LONGHORN_NAMESPACE}, "spec": {"nodeID": "n9", "type": "aio"},
+        "status": {"currentState": "running"}}))),
+    ("attachments", |_, inner, _| seed(inner, json!({"apiVersion": "storage.k8s.io/v1", "kind": "VolumeAttachment",
+        "metadata": {"name": "stale"}, "spec": {"attacher": "csi", "nodeName": "n9", "source": {"persistentVolumeName": "pv"}},
+        "status": {"attached": true}}))),
+    ("databases", |_, inner, _| {
+        edit(inner, &ObjectKey::new("postgresql.cnpg.io", "clusters", "default", "db"), |db| db["spec"]["instances"] = json!(4));
+    }),
+];
+
+#[test]
+fn with_one_fault_of_each_kind_left_it_is_red_and_that_fault_comes_first() {
+    let mut firsts = Vec::new();
+    for (id, leave) in LEFT {
+        let round = night(Shell::Typed, async |stage| {
+            mishaps::power_cycle(stage, MINUTE).await;
+            sleep(Duration::from_millis(100)).await;
+            stage.with(leave);
+            let (verdict, findings) = verdict(stage).await;
+            firsts.push((verdict.exit_code(), findings[0].gate.clone()));
+            sleep(3 * MINUTE).await;
+            assert_eq!(stage.mail.kinds(), ["post-check"; 2], "{id} is told once");
+        });
+        assert_nothing_was_touched(&round);
+    }
+    assert_eq!(firsts, LEFT.iter().map(|(id, _)| (3, (*id).to_owned())).collect::<Vec<_>>());
+    println!("figure power_cycle.faults.simulated {} faults", firsts.len());
+}
+
+/// No gate of a start asks for another node's DaemonSets: only the post-check stands in the way.
+#[test]
+fn no_run_starts_while_it_is_red() {
+    night(Shell::Typed, async |stage| {
+        mishaps::power_cycle(stage, MINUTE).await;
+        stage.with(|_, inner, _| stuck(inner, "exporter"));
+        assert_eq!(verdict(stage).await.0, Verdict::Blocked);
+        Person::new(stage, "person").asks("reboot", "pod", false).await;
+        sleep(MINUTE).await;
+        let waits = stage.record().and_then(|record| record.status).expect("a status").message;
+        assert!(waits.starts_with("waits: control (PostCheckRed)"), "{waits}");
+        stage.with(|_, inner, _| inner.store.remove(&ObjectKey::new("apps", "daemonsets", "kube-system", "exporter")));
+        stage.until(|_| false).await;
+        sleep(3 * MINUTE).await;
+        assert_eq!((stage.phase().as_str(), reports(stage).len()), ("Succeeded", 2), "a run's reboot needs none");
+    });
+}
+
+#[test]
+fn a_restart_of_k3s_between_two_looks_is_seen() {
+    for (shell, wait) in [(Shell::Typed, 20), (Shell::Typed, 40), (Shell::Api, 20)] {
+        let round = night(shell, async |stage| {
+            sleep(Duration::from_secs(wait)).await;
+            stage.with(|world, inner, now| world.restart_k3s(inner, "n3", Duration::from_secs(8), now));
+            verdict(stage).await;
+            all_is_proven(stage).await;
+        });
+        assert!(
+            round.history.mail[1].1.starts_with("post-check (API server n3 came back)"),
+            "{:?}",
+            round.history.mail
+        );
+    }
+}
+
+#[test]
+fn a_pair_that_breaks_by_day_is_one_message_whoever_leads() {
+    let round = night(Shell::Api, async |stage| {
+        stage.with(|_, inner, _| inner.cells.insert((0, "n2".to_owned()), Cell::CutLiveKept));
+        assert_eq!(verdict(stage).await.0, Verdict::Blocked);
+        sleep(2 * MINUTE).await;
+        let state = stage.object(&ObjectKey::new("", "configmaps", "maint", "maint-state")).expect("a state");
+        assert!(object::text(&state, "/data/since").contains("KubeletUnreachable"), "{state}");
+        mishaps::kill_replicas(stage);
+        sleep(3 * MINUTE).await;
+        stage.with(|_, inner, _| inner.cells.clear());
+        all_is_proven(stage).await;
+        assert_eq!(stage.mail.kinds(), ["post-check", "matrix", "matrix"]);
+    });
+    assert_nothing_was_touched(&round);
+}
+
+#[test]
+fn a_leader_that_dies_at_any_write_is_continued() {
+    let mut met = BTreeSet::new();
+    for k in 1..=40 {
+        let round = night(Shell::Typed, async |stage| {
+            mishaps::power_cycle(stage, MINUTE).await;
+            for name in REPLICAS {
+                let faults = &mut stage.cluster.lock().faults;
+                faults.on_write(name, faults.writes(name) + k, Fault::StopUnanswered);
+            }
+            all_is_proven(stage).await;
+            sleep(2 * MINUTE).await;
+            assert_eq!((reports(stage).len(), stage.mail.kinds().len()), (2, 2), "write {k}");
+        });
+        let last_words = round.history.steps.iter().filter(|step| step.fault.is_some());
+        met.extend(last_words.map(|step| format!("{} {}", step.verb, step.resource)));
+    }
+    for write in ["create maintenancereports", "update maintenancereports", "patch nodes"] {
+        assert!(met.contains(write), "no leader died at {write}: {met:?}");
+    }
+}

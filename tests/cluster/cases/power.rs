@@ -1,0 +1,263 @@
+//! The whole cluster off and on, and what the service sees between runs, with the rights of the manifests.
+
+use std::sync::Arc;
+
+use anyhow::{Context, Result, anyhow, ensure};
+use maint_engine::client::{Fetch as _, HttpFetch};
+use serde_json::{Value, json};
+
+use super::{Case, case, check, deploy};
+use crate::harness::audit::Entry;
+use crate::harness::cnpg::Database;
+use crate::harness::control_plane::Stop;
+use crate::harness::etcd_voter::Voter;
+use crate::harness::longhorn::Volume;
+use crate::harness::maint::{ADDRESSES, Maint, REPLICAS, REPORTS};
+use crate::harness::proxy::Tunnel;
+use crate::harness::wait::{self, Limit};
+use crate::harness::{Cluster, objects};
+
+const NODES: [&str; 3] = ["worker1", "worker2", "worker3"];
+const SENTENCE: &str = "API server worker1 has no session to worker2's agent";
+/// A new leader of maint, one of the controller manager, and 30 s for which a network agent must be Ready.
+const VERDICT: Limit = Limit::seconds("verdict", 120);
+
+pub fn cases() -> Vec<Case> {
+    let cycle = Case { limit: Limit::seconds("power-cycle", 600), ..case("power::off_and_on", off_and_on) };
+    vec![case("power::between_runs", between_runs), cycle]
+}
+
+/// A first installation: all nodes unproven, one post-check.
+async fn adopted(cluster: &Arc<Cluster>, monitor: &str) -> Result<Maint> {
+    deploy::install(cluster).await?;
+    let mut maint = Maint::of_manifests_with(cluster, &format!("monitor = {{ {monitor} }}")).await?;
+    maint.start(REPLICAS[0], 1)?;
+    report(cluster, "no node was proven yet", "clear").await?;
+    all_are_proven(cluster).await?;
+    Ok(maint)
+}
+
+/// Waits for a report with these words in its verdict line; gives its name.
+async fn report(cluster: &Cluster, words: &str, verdict: &str) -> Result<String> {
+    wait::until(VERDICT, format!("a report `{words}` that is {verdict}"), || async {
+        let reports = cluster.any_client().await?.list(REPORTS).await?;
+        let line = |report: &Value| report["status"]["message"].to_string();
+        let found = reports.iter().find(|one| line(one).contains(words) && one["status"]["verdict"] == verdict);
+        let found = found.with_context(|| reports.iter().map(line).collect::<String>())?;
+        Ok(found["metadata"]["name"].as_str().map(String::from))
+    })
+    .await
+}
+
+async fn proven(cluster: &Cluster) -> Result<usize> {
+    let is_proven = |node: &&Value| {
+        let proof = node["metadata"]["annotations"]["maint.dev/proven"].as_str().unwrap_or_default();
+        proof.contains(&node["status"]["nodeInfo"]["bootID"].to_string())
+    };
+    Ok(cluster.nodes().await?.iter().filter(is_proven).count())
+}
+
+async fn all_are_proven(cluster: &Cluster) -> Result<()> {
+    wait::until(VERDICT, "three proofs", || async { Ok((proven(cluster).await? == NODES.len()).then_some(())) }).await
+}
+
+async fn told(maint: &Maint, report: &str, kinds: &[&str]) -> Result<()> {
+    wait::until(wait::SHORT, format!("messages {kinds:?}"), || async {
+        let got = maint.webhooks.kinds(report);
+        if got == kinds { Ok(Some(())) } else { Err(anyhow!("{got:?}")) }
+    })
+    .await
+}
+
+async fn scraped(lines: &[&str]) -> Result<()> {
+    wait::until(wait::SHORT, format!("metrics {lines:?}"), || async {
+        let (_, body) =
+            HttpFetch::default().get(&format!("http://{}/metrics", ADDRESSES[0])).await.map_err(|why| anyhow!(why))?;
+        let text = String::from_utf8(body)?;
+        ensure!(lines.iter().all(|line| text.lines().any(|one| one == *line)), "{text}");
+        Ok(Some(()))
+    })
+    .await
+}
+
+/// By the audit log, of the service and of the verbs. A token of the probe is asked for by a `create` that stores nothing.
+fn ensure_nothing_was_touched(cluster: &Cluster, mark: &str) -> Result<usize> {
+    let is_allowed = |entry: &&Entry| match entry.resource.as_str() {
+        "maintenancereports" | "maintenancereports/status" | "events" | "serviceaccounts/token" => true,
+        "leases" => entry.name == "maint",
+        "configmaps" => entry.name == "maint-state",
+        "nodes" => {
+            let sent = &entry.request["metadata"];
+            let proof = json!({ "maint.dev/proven": sent["annotations"]["maint.dev/proven"] });
+            entry.request == json!({ "metadata": { "resourceVersion": sent["resourceVersion"], "annotations": proof } })
+        }
+        _ => false,
+    };
+    let log = cluster.audit_since(mark)?.by("maint/");
+    let (allowed, others): (Vec<&Entry>, Vec<&Entry>) = log.writes().into_iter().partition(is_allowed);
+    ensure!(others.is_empty() && allowed.iter().any(|entry| entry.resource == "nodes"), "{others:?}");
+    Ok(allowed.len())
+}
+
+async fn between_runs(cluster: Arc<Cluster>) -> Result<()> {
+    let mark = cluster.audit_mark();
+    let maint = adopted(&cluster, "look_seconds = 2, sweep_seconds = 3").await?;
+    let cell = r#"maint_matrix_cell_up{apiserver="worker1",node="worker2"}"#;
+    cluster.cut(1, "worker2", Tunnel::CutKeepingLive)?;
+    let name = report(&cluster, "worker1 -> worker2", "blocked").await?;
+    scraped(&["maint_matrix_broken 1", &format!("{cell} 0")]).await?;
+    let (status, text) = (maint.verb(1, &["status"], 3).await?, maint.verb(1, &["report", "sweep"], 3).await?);
+    ensure!(status.contains(&format!("NOT WHOLE: maint report {name}")) && text.contains(SENTENCE), "{status}{text}");
+    println!("\n{status}\n{text}");
+    cluster.mend(1, "worker2")?;
+    report(&cluster, "worker1 -> worker2", "clear").await?;
+    scraped(&["maint_matrix_broken 0", &format!("{cell} 1")]).await?;
+    told(&maint, &name, &["matrix", "matrix"]).await?;
+    maint.verb(1, &["report", &name, "--accept", "it is over", "--as", "a case"], 6).await?;
+
+    cluster.stop_apiserver(3, Stop::Term).await?;
+    cluster.start_apiserver(3)?;
+    let name = report(&cluster, "API server worker3 came back", "clear").await?;
+    told(&maint, &name, &["post-check"]).await?;
+    old_reports_go(&cluster).await?;
+    deploy::ensure_used("delete", "maintenancereports", &cluster.audit_since(&mark)?.by("maint/"))?;
+    ensure_nothing_was_touched(&cluster, &mark).map(drop)
+}
+
+/// Of sweeps that are over and have nothing to tell, twenty stay.
+async fn old_reports_go(cluster: &Cluster) -> Result<()> {
+    let client = cluster.client(1).await?;
+    for index in 10..31 {
+        let name = format!("old-{index}");
+        let report = json!({ "apiVersion": "maint.dev/v1alpha1", "kind": "MaintenanceReport",
+            "metadata": { "name": name }, "spec": { "kind": "sweep" } });
+        client.create(REPORTS, &report).await?;
+        client.merge(&format!("{REPORTS}/{name}/status"), &json!({ "status": { "verdict": "clear" } })).await?;
+    }
+    let is_gone = || async { Ok(client.find(&format!("{REPORTS}/old-10")).await?.is_none().then_some(())) };
+    wait::until(wait::SHORT, "the oldest report to go", is_gone).await?;
+    client.get(&format!("{REPORTS}/old-11")).await.map(drop)
+}
+
+/// Waits until `maint post-check` ends with 3, has this line first, and these words in it.
+async fn comes_first(cluster: &Cluster, id: &str, words: &str) -> Result<()> {
+    wait::until(VERDICT, format!("{id} to come first"), || async {
+        let run = check::maint(cluster, &cluster.kubeconfig_path(), &["post-check", "--timeout", "0s"]).await?;
+        let first = run.stdout.lines().nth(3).unwrap_or_default();
+        ensure!(
+            run.exit == 3 && run.stdout.starts_with(&format!("BLOCKED by {id} ")) && first.contains(words),
+            "{}",
+            run.stdout
+        );
+        Ok(Some(()))
+    })
+    .await
+}
+
+async fn off_and_on(cluster: Arc<Cluster>) -> Result<()> {
+    let mark = cluster.audit_mark();
+    let mut maint = adopted(&cluster, "look_seconds = 2, post_check_timeout_seconds = 5").await?;
+    maint.kill(REPLICAS[0]);
+    for node in NODES {
+        cluster.power_off(node).await?;
+    }
+    maint.verb(1, &["post-check", "--timeout", "1s"], 7).await?;
+    cluster.cut(1, "worker2", Tunnel::Cut)?;
+    for node in &NODES[..2] {
+        cluster.power_on(node).await?;
+    }
+    comes_first(&cluster, "nodes-ready", "worker3").await?;
+    cluster.power_on("worker3").await?;
+    cluster.wait_servers().await?;
+    maint.start(REPLICAS[0], 1)?;
+
+    // The incident: all is Ready, and one API server does not reach one kubelet.
+    comes_first(&cluster, "kubelet-reachability", SENTENCE).await?;
+    let name = report(&cluster, "kubelet-reachability (KubeletUnreachable)", "blocked").await?;
+    told(&maint, &name, &["post-check"]).await?;
+    scraped(&[r#"maint_post_check_state{state="blocked"} 1"#]).await?;
+    println!("\n{}", maint.verb(1, &["report", "post-check"], 3).await?);
+    let text = maint.verb(1, &["check", "worker3"], 3).await?;
+    ensure!(text.contains("BLOCKED by control (PostCheckRed)"), "{text}");
+    maint.verb(1, &["report", &name, "--accept", "k3s is restarted next", "--as", "a case"], 0).await?;
+    let text = maint.verb(1, &["check", "worker3"], 3).await?;
+    ensure!(!text.contains("BLOCKED by control") && text.contains("which a case accepted"), "{text}");
+
+    // Between two faults all is whole for a moment, which is not the service's to see.
+    maint.stop(REPLICAS[0]);
+    cluster.mend(1, "worker2")?;
+    one_fault_after_the_other(&cluster).await?;
+    ensure!(proven(&cluster).await? == 0, "a node was proven before all was whole");
+    maint.start(REPLICAS[0], 1)?;
+    maint.verb(1, &["post-check", "--settle", "1s", "--timeout", "50s"], 0).await?;
+    all_are_proven(&cluster).await?;
+    maint.verb(1, &["report", &name], 0).await?;
+    told(&maint, &name, &["post-check", "post-check"]).await?;
+    println!("{}", maint.webhooks.texts().join("\n"));
+    println!("figure power_cycle.own_writes {} requests", ensure_nothing_was_touched(&cluster, &mark)?);
+    Ok(())
+}
+
+/// An object that is wrong: collection, object, the line that names it, its words.
+fn wrong_objects() -> [(&'static str, Value, &'static str, &'static str); 4] {
+    let daemon_sets = "/apis/apps/v1/namespaces/power/daemonsets";
+    let unready = |app: &str| {
+        json!({ "apiVersion": "apps/v1", "kind": "DaemonSet", "spec": { "selector": { "matchLabels": { "k8s-app": app } },
+            "template": { "metadata": { "labels": { "k8s-app": app }, "annotations": { "test/ready": "false" } },
+                "spec": { "containers": [{ "name": "main", "image": "test" }] } } } })
+    };
+    let attachment = json!({ "apiVersion": "storage.k8s.io/v1", "kind": "VolumeAttachment",
+        "spec": { "attacher": "csi.test", "nodeName": "worker9", "source": { "persistentVolumeName": "pv" } } });
+    let orphan = json!({ "apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager",
+        "spec": { "nodeID": "worker9", "type": "aio" }, "status": { "currentState": "running" } });
+    [
+        (daemon_sets, unready("cilium"), "network-agent", "Cilium"),
+        (daemon_sets, unready("exporter"), "daemon-sets", "power/left has 0 of 3"),
+        ("/apis/storage.k8s.io/v1/volumeattachments", attachment, "attachments", "worker9"),
+        (
+            "/apis/longhorn.io/v1beta2/namespaces/longhorn-system/instancemanagers",
+            orphan,
+            "longhorn-system",
+            "manager left",
+        ),
+    ]
+}
+
+async fn one_fault_after_the_other(cluster: &Cluster) -> Result<()> {
+    let client = cluster.client(1).await?;
+    cluster.freeze_apiserver(3);
+    comes_first(cluster, "control-plane", "API server worker3").await?;
+    cluster.thaw_apiserver(3);
+
+    cluster.voters.set(3, Voter::Learner);
+    comes_first(cluster, "control-plane", "worker3 is no voter").await?;
+    cluster.voters.set(3, Voter::Member);
+
+    let cordon = |on: bool| json!({ "spec": { "unschedulable": on } });
+    client.merge("/api/v1/nodes/worker3?fieldManager=kured", &cordon(true)).await?;
+    comes_first(cluster, "cordons", "worker3 is cordoned by kured").await?;
+    client.merge("/api/v1/nodes/worker3", &cordon(false)).await?;
+
+    cluster.set_volume("pvc-home", Volume::Waiting(3)).await?;
+    comes_first(cluster, "longhorn-volumes", "it waits until").await?;
+    cluster.set_volume("pvc-home", Volume::Healthy).await?;
+
+    cluster.namespace("power").await?;
+    for (collection, mut object, id, words) in wrong_objects() {
+        object["metadata"] = json!({ "name": "left" });
+        client.create(collection, &object).await?;
+        let seen = comes_first(cluster, id, words).await;
+        client.delete(&format!("{collection}/left"), None).await.and(seen)?;
+    }
+
+    Database::create(cluster, "power", ["worker1", "worker2"]).await?;
+    let database = "/apis/postgresql.cnpg.io/v1/namespaces/power/clusters/db";
+    client.merge(database, &json!({ "spec": { "instances": 3 } })).await?;
+    comes_first(cluster, "databases", "power/db").await?;
+    client.delete(database, None).await?;
+
+    // No autoscaler scales what has no replica.
+    client.merge(objects::COREDNS, &json!({ "spec": { "replicas": 0 } })).await?;
+    comes_first(cluster, "coredns-replicas", "DNS").await?;
+    client.merge(objects::COREDNS, &json!({ "spec": { "replicas": 2 } })).await.map(drop)
+}
