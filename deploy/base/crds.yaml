@@ -957,8 +957,31 @@ spec:
           spec:
             description: What a report is about.
             properties:
+              accepted:
+                description: Runs may start although this post-check is not clear.
+                nullable: true
+                properties:
+                  at:
+                    description: When, RFC 3339 UTC.
+                    type: string
+                  by:
+                    description: Who.
+                    type: string
+                  reason:
+                    description: Why.
+                    type: string
+                  round:
+                    description: "`status.check.round` as the person saw it. The word does not hold for a later one."
+                    format: int64
+                    type: integer
+                required:
+                - at
+                - by
+                - reason
+                - round
+                type: object
               kind:
-                description: "`window` or `post-check`."
+                description: "`window`, `post-check` or `sweep`."
                 type: string
               window:
                 description: The opening of a window that it is about; with kind `window`.
@@ -990,6 +1013,116 @@ spec:
                 description: Nodes that still wait, those beyond the end of the list among them.
                 format: int64
                 type: integer
+              check:
+                description: Of a post-check or a sweep.
+                nullable: true
+                properties:
+                  allNodes:
+                    default: false
+                    description: Every node is judged, and not only the control plane and the nodes of `boots`.
+                    type: boolean
+                  boots:
+                    description: "The boots that it proves once it is clear, as digests of node and boot ID: thousands have to fit."
+                    items:
+                      type: string
+                    type: array
+                  cause:
+                    description: Why a post-check began, or began anew.
+                    type: string
+                  deadline:
+                    description: When a running post-check turns red, RFC 3339 UTC.
+                    nullable: true
+                    type: string
+                  findings:
+                    description: What the last look that changed anything found, worst first.
+                    items:
+                      description: A finding, kept.
+                      properties:
+                        evidence:
+                          description: What it was seen on, for "no worse than before"; cut.
+                          items:
+                            description: One object's field that led to a finding, kept.
+                            properties:
+                              field:
+                                description: The field.
+                                type: string
+                              object:
+                                description: "`Kind namespace/name`."
+                                type: string
+                              value:
+                                description: What was seen.
+                                type: string
+                              wanted:
+                                description: What would have passed.
+                                type: string
+                            required:
+                            - field
+                            - object
+                            - value
+                            - wanted
+                            type: object
+                          type: array
+                        evidenceLeftOut:
+                          description: How many pieces of evidence were cut.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        gate:
+                          description: Gate id.
+                          type: string
+                        message:
+                          description: Sentence.
+                          type: string
+                        outlook:
+                          description: What would end it.
+                          nullable: true
+                          properties:
+                            heals:
+                              description: "Whether that comes without a person: yes, perhaps or no."
+                              type: string
+                            needs:
+                              description: What would unblock it.
+                              type: string
+                            waitEnds:
+                              description: When the wait ends that it depends on. RFC 3339 UTC.
+                              nullable: true
+                              type: string
+                          required:
+                          - heals
+                          - needs
+                          type: object
+                        reason:
+                          description: Reason.
+                          type: string
+                        since:
+                          description: Since when it is so, as far as that is known. RFC 3339 UTC.
+                          nullable: true
+                          type: string
+                        status:
+                          description: Status.
+                          type: string
+                      required:
+                      - gate
+                      - message
+                      - reason
+                      - status
+                      type: object
+                    type: array
+                  round:
+                    default: 0
+                    description: "How often a post-check began: once more for whatever comes back before it is clear."
+                    format: int64
+                    type: integer
+                  routine:
+                    default: false
+                    description: "Workers joined and no more: it stops no run, and nobody is told if that went well."
+                    type: boolean
+                  told:
+                    description: "The faults that people have been told of: reasons, and pairs as `server -> node`."
+                    items:
+                      type: string
+                    type: array
+                type: object
               madeAt:
                 description: When it was made, RFC 3339 UTC.
                 type: string
@@ -1151,7 +1284,7 @@ spec:
                 type: integer
               verdict:
                 description: |-
-                  Kind `post-check`: `clear`, `blocked` or `unknown`; kind `window`: see `WindowVerdict`. Empty while it is being
+                  Kind `window`: see `WindowVerdict`; else `blocked` or `unknown` until it is `clear`. Empty while it is being
                   made.
                 type: string
             type: object

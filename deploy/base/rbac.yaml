@@ -109,6 +109,10 @@ rules:
   - apiGroups: [maint.dev]
     resources: [maintenancereports/status]
     verbs: [update]
+  # old post-checks and sweeps that are clear
+  - apiGroups: [maint.dev]
+    resources: [maintenancereports]
+    verbs: [delete]
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding
@@ -133,6 +137,11 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
+  # wake up when an API server leaves or comes back
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    resourceNames: [kubernetes]
+    verbs: [watch]
   # Events about nodes and records, which have no namespace of their own
   - apiGroups: [events.k8s.io]
     resources: [events]
@@ -388,6 +397,10 @@ rules:
   # hold and release a node; RBAC cannot narrow it to an annotation, so it also cordons, labels and taints
   - apiGroups: [""]
     resources: [nodes]
+    verbs: [patch]
+  # accept a post-check that is not clear
+  - apiGroups: [maint.dev]
+    resources: [maintenancereports]
     verbs: [patch]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

@@ -32,7 +32,7 @@ pub struct CheckRecord {
     pub deadline: Option<String>,
     /// Every node is judged, and not only the control plane and the nodes of `boots`.
     pub all_nodes: bool,
-    /// Workers joined and no more: nobody is told if that went well.
+    /// Workers joined and no more: it stops no run, and nobody is told if that went well.
     pub routine: bool,
     /// The boots that it proves once it is clear, as digests of node and boot ID: thousands have to fit.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -40,7 +40,7 @@ pub struct CheckRecord {
     /// What the last look that changed anything found, worst first.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub findings: Vec<FindingRecord>,
-    /// The faults that people have been told of: reasons of a post-check, pairs (`server -> node`) of a sweep.
+    /// The faults that people have been told of: reasons, and pairs as `server -> node`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub told: Vec<String>,
 }

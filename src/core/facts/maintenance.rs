@@ -113,6 +113,8 @@ pub struct MaintenanceReport {
     pub message: String,
     /// `spec.accepted.by`, where that was said of the present round.
     pub accepted_by: Option<String>,
+    /// `status.check.routine`: it is only about workers that joined.
+    pub routine: bool,
 }
 
 impl MaintenanceReport {
@@ -124,9 +126,8 @@ impl MaintenanceReport {
     }
 }
 
-fn accepted_by(spec: &Fields<'_>, status: Option<&Fields<'_>>) -> Result<Option<String>, Malformed> {
+fn accepted_by(spec: &Fields<'_>, check: Option<&Fields<'_>>) -> Result<Option<String>, Malformed> {
     let Some(word) = spec.optional_object("accepted")? else { return Ok(None) };
-    let check = status.map_or(Ok(None), |status| status.optional_object("check"))?;
     let round = check.map_or(Ok(Some(0)), |check| check.optional_i64("round"))?;
     let holds = round.is_some() && word.optional_i64("round")? == round;
     Ok(holds.then_some(word.str("by")?.to_owned()))
@@ -149,6 +150,7 @@ impl Source for MaintenanceReport {
         let status = root.optional_object("status")?;
         let text = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_str(key));
         let spec = root.object("spec")?;
+        let check = status.as_ref().map_or(Ok(None), |status| status.optional_object("check"))?;
         let metadata = root.object("metadata")?;
         let created = metadata.optional_time("creationTimestamp")?;
         Ok(Self {
@@ -157,7 +159,8 @@ impl Source for MaintenanceReport {
             kind: spec.str("kind")?.to_owned(),
             verdict: text("verdict")?.map(str::to_owned),
             message: text("message")?.unwrap_or_default().to_owned(),
-            accepted_by: accepted_by(&spec, status.as_ref())?,
+            accepted_by: accepted_by(&spec, check.as_ref())?,
+            routine: check.as_ref().map_or(Ok(None), |check| check.optional_bool("routine"))? == Some(true),
         })
     }
 }

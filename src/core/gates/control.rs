@@ -5,8 +5,8 @@
 //! The rest is asked at `start` only. In mode `observe` no unattended run starts; a look before any run is told so by a
 //! warning, since what it asks for is what would be done in mode `auto`.
 //!
-//! Every post-check that is not clear blocks, unless a person accepted it. Which is the latest plays no part: after a
-//! power cut clocks are the last thing to rest on.
+//! Every post-check that is not clear blocks, unless a person accepted it or workers merely joined. Which is the latest
+//! plays no part: after a power cut clocks are the last thing to rest on.
 
 use super::reading::{document, in_flight, installed, required};
 use super::{Draft, GateInput, GateSpec, Verdict};
@@ -50,7 +50,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         if let Some(reports) =
             installed(input, &mut draft, SourceId::MaintenanceReports, &input.facts.maintenance_reports)
         {
-            post_check(&mut draft, &reports);
+            post_check(input, &mut draft, &reports);
         }
         let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
         if let (Some(nodes), Some(maintenances)) = (&nodes, maintenances) {
@@ -137,18 +137,20 @@ fn mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     draft.add(status, Reason::ObserveMode, message, None, vec![evidence]);
 }
 
-fn post_check(draft: &mut Draft<'_>, reports: &[&MaintenanceReport]) {
+fn post_check(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&MaintenanceReport]) {
     for report in reports.iter().filter(|report| report.kind == ReportKind::PostCheck.as_str() && report.is_open()) {
         let name = &report.metadata.name;
         let (reason, state) = match report.verdict.as_deref() {
             Some(verdict) => (Reason::PostCheckRed, verdict),
             None => (Reason::PostCheckRunning, "running"),
         };
-        let (status, accepted) = match &report.accepted_by {
+        let (status, excuse) = match &report.accepted_by {
             Some(by) => (Status::Warn, format!(", which {by} accepted")),
+            None if report.routine => (Status::Warn, ", of new workers only".to_owned()),
+            None if !input.settings.monitor.post_check => (Status::Warn, ", and they are switched off".to_owned()),
             None => (Status::Block, String::new()),
         };
-        let message = format!("a post-check is {state}{accepted}: `maint report {name}` tells what it waits for");
+        let message = format!("a post-check is {state}{excuse}: `maint report {name}` tells what it waits for");
         let evidence =
             Evidence::new(format!("MaintenanceReport {name}"), "status.verdict", state, Verdict::Clear.as_str());
         draft.add(status, reason, message, Some(report.created), vec![evidence]);

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use super::away::Away;
 use super::boots::Boots;
 use super::{Input, reports};
 use crate::api::names::ANNOTATION_PROVEN;
@@ -17,9 +18,6 @@ use crate::post_check::some_of;
 /// Nodes and records are read side by side: for so many seconds a record may show a success whose proof the node does
 /// not show yet.
 const SKEW_SECONDS: i64 = 30;
-
-/// API servers that were seen away, and when last.
-pub(super) type Away = BTreeMap<String, Timestamp>;
 
 /// What no post-check knows of yet.
 #[derive(Default)]
@@ -75,7 +73,7 @@ pub(super) fn find<'a>(input: &Input<'a>, away: &mut Away) -> Causes<'a> {
     if !input.settings.monitor.post_check {
         return Causes::default();
     }
-    note_who_is_away(input, away);
+    away.note(input.facts, input.now);
     if input.facts.maintenances.known().is_none() {
         return Causes::default();
     }
@@ -98,23 +96,13 @@ pub(super) fn find<'a>(input: &Input<'a>, away: &mut Away) -> Causes<'a> {
         // A run that has the node may still prove the return; if it is put back instead, it is ours to prove.
         if server.readiness == Readiness::Ready
             && !in_flight.contains(node)
-            && away.remove(&server.name).is_some_and(|seen| succeeded.get(node).is_none_or(|at| *at < seen))
+            && away.is_back(&server.name).is_some_and(|seen| succeeded.get(node).is_none_or(|at| *at < seen))
         {
             servers.push(server.name.as_str());
         }
     }
     let due = booted.len() + new.len();
     Causes { booted, new, servers, every_node: due > 0 && due == counted().count() }
-}
-
-fn note_who_is_away(input: &Input<'_>, away: &mut Away) {
-    let Some(servers) = input.facts.api_servers.known() else { return };
-    away.retain(|name, _| servers.iter().any(|server| server.name == *name));
-    for server in servers {
-        if matches!(server.readiness, Readiness::NotReady { .. } | Readiness::Unreachable { .. }) {
-            away.insert(server.name.clone(), input.now);
-        }
-    }
 }
 
 /// When a run last succeeded, by node.

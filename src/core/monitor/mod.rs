@@ -8,6 +8,7 @@
 //! What must outlive a leader is in the reports. [`Memory`] has what was seen from one look to the next; a new leader
 //! begins without it and so watches for longer. Why so: `runbooks/decisions/0024-between-runs.md`.
 
+mod away;
 mod boots;
 mod causes;
 mod post_check;
@@ -70,7 +71,7 @@ pub struct Step {
 /// What one leader has seen so far.
 #[derive(Debug, Clone, Default)]
 pub struct Memory {
-    away: causes::Away,
+    away: away::Away,
     settling: post_check::Settling,
     sweeps: sweep::Sweeps,
 }
@@ -99,7 +100,7 @@ impl Memory {
         let proofs = boots::proofs(input);
         let is_awaited =
             next.settling.is_some() || checked.as_ref().is_some_and(|(_, status)| !reports::is_red(status));
-        let pace = input.pace(is_awaited || !proofs.is_empty());
+        let pace = if next.away.raised_a_doubt(&self.away) { 1 } else { input.pace(is_awaited || !proofs.is_empty()) };
         let seconds = next.sweeps.due_in(input.settings, input.now).map_or(pace, |sweep| sweep.min(pace));
         let is_news = |(report, status): &reports::Update| report.status.as_ref() != Some(status);
         let signed = |(report, status)| (report, reports::signed(status, input));
@@ -113,16 +114,28 @@ impl Memory {
         (step, next)
     }
 
-    /// A look failed: nothing was whole without a break.
-    pub fn interrupted(&mut self) {
+    /// What holds if the reports of the step that led to `next` cannot be written: who was seen away is still to be proven.
+    pub fn keep_sightings(&mut self, next: &Self) {
+        let before = std::mem::replace(&mut self.away, next.away.clone());
+        self.away.restore(&before);
+    }
+
+    /// A look failed, at `unanswered` for want of a connection: nothing was whole without a break. Gives the time until
+    /// the next.
+    pub fn interrupted(&mut self, unanswered: Option<Timestamp>) -> Duration {
+        let before = self.away.clone();
         self.settling = None;
         self.sweeps.interrupted();
+        if let Some(now) = unanswered {
+            self.away.nobody_answers(now);
+        }
+        Duration::from_secs(if self.away.raised_a_doubt(&before) { 1 } else { SOON_SECONDS.unsigned_abs() })
     }
 }
 
 impl<'a> Input<'a> {
-    fn asked(&self, nodes: &'a [String]) -> Asked<'a> {
-        Asked { facts: self.facts, settings: self.settings, nodes, is_dump: false, now: self.now }
+    const fn asked(&self) -> Asked<'a> {
+        Asked { facts: self.facts, settings: self.settings, nodes: &[], is_dump: false, now: self.now }
     }
 
     fn size(&self) -> i64 {
@@ -148,6 +161,6 @@ impl<'a> Input<'a> {
 
     /// Halt, and the hold of a node.
     fn control(&self, node: &str) -> Option<Finding> {
-        ask_gate(&self.asked(&[]), GateId::Control, node)
+        ask_gate(&self.asked(), GateId::Control, node)
     }
 }

@@ -2,16 +2,17 @@
 
 use jiff::Timestamp;
 
-use super::Input;
 use super::boots::{Boots, MAX_BOOTS, digest};
 use super::causes::Causes;
 use super::reports::{self, Update, acceptance, is_red};
+use super::{Input, sweep};
 use crate::api::record::{EvidenceRecord, FindingRecord, OutlookRecord};
-use crate::api::{CheckRecord, Heals, MessageKind, ReportKind};
+use crate::api::{CheckRecord, GateId, Heals, MessageKind, Policy, ReportKind};
 use crate::gates::Verdict;
+use crate::gates::nodes::is_ignored;
 use crate::matrix::CellVerdict;
 use crate::plan::{after, parse_time, stamp};
-use crate::post_check::{Line, PostCheck, examine};
+use crate::post_check::{Asked, Line, PostCheck, examine};
 
 /// Pieces of evidence that a report keeps of each line.
 const EVIDENCE: usize = 5;
@@ -43,6 +44,7 @@ pub(super) fn step(input: &Input<'_>, causes: &Causes<'_>, settling: &mut Settli
 fn begin(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Option<CheckRecord>) -> CheckRecord {
     let (report, status) = update;
     let mut check = before.unwrap_or_default();
+    let was_routine = check.routine;
     let cause = Some(causes.sentence()).filter(|sentence| !sentence.is_empty());
     // A report that is there without a cause: a person made it, or a leader died between its two writes.
     check.all_nodes |= causes.concerns_all() || (check.round == 0 && report.metadata.uid.is_some());
@@ -58,8 +60,8 @@ fn begin(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
     if is_red(status) || check.deadline.is_none() {
         check.deadline = Some(stamp(after(input.now, input.settings.monitor.post_check_timeout_seconds)));
     }
-    // Who accepted it has to learn that it stops runs again.
-    if acceptance(report).is_some() {
+    // People have to learn that it stops runs from now on.
+    if acceptance(report).is_some() || was_routine {
         check.told.clear();
     }
     check.findings.clear();
@@ -69,6 +71,10 @@ fn begin(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
 }
 
 fn judge(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, whole_since: Settling) -> Settling {
+    // What is no longer judged is not proven either.
+    let ignored: Vec<String> =
+        input.facts.nodes.good().filter(|node| is_ignored(input.settings, node)).map(digest).collect();
+    check.boots.retain(|boot| !ignored.contains(boot));
     let found = look(input, check);
     let findings: Vec<FindingRecord> = found.lines.iter().map(kept).collect();
     if !reports::are_alike(&check.findings, &findings) {
@@ -91,16 +97,20 @@ fn judge(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, whole_
     update.1.message = format!("post-check ({}): all is whole and stayed so for {settle} s{paths}", check.cause);
     (check.findings, check.deadline) = (findings, None);
     if !check.routine || !update.1.outbox.is_empty() {
-        reports::tell(update, MessageKind::PostCheck, &[], input);
+        reports::tell(update, (MessageKind::PostCheck, "info"), &[], input);
     }
     None
 }
 
 fn look(input: &Input<'_>, check: &CheckRecord) -> PostCheck {
-    let boots = Boots::of(&check.boots);
-    let named = input.facts.nodes.good().filter(|node| !check.all_nodes && boots.has_node(node));
-    let names: Vec<String> = named.map(|node| node.metadata.name.clone()).collect();
-    examine(&input.asked(&names))
+    let (boots, mut settings) = (Boots::of(&check.boots), input.settings.clone());
+    let others = input.facts.nodes.good().filter(|node| !check.all_nodes && !boots.has_node(node));
+    settings.limits.ignore_nodes.extend(others.map(|node| node.metadata.name.clone()));
+    if check.routine {
+        // DaemonSets count their pods over all nodes, and where workers join some are always starting.
+        settings.gates.insert(GateId::Workloads, Policy::Warn);
+    }
+    examine(&Asked { settings: &settings, ..input.asked() })
 }
 
 fn not_whole(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, verdict: Verdict, all: &[FindingRecord]) {
@@ -113,12 +123,15 @@ fn not_whole(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, ve
         return;
     }
     let how = if verdict == Verdict::Blocked { "not whole" } else { "cannot be judged" };
-    let meanwhile = if acceptance(&update.0).is_some() { "" } else { ", and no run starts" };
+    let stops_runs = acceptance(&update.0).is_none() && !check.routine && input.settings.monitor.post_check;
+    let meanwhile = if stops_runs { ", and no run starts" } else { "" };
     update.1.verdict = verdict.to_string();
     update.1.message = format!("post-check ({}): {how}: {worst}. Nothing was restarted{meanwhile}", check.cause);
     if !was_red && faults.iter().any(|fault| !check.told.contains(&fault.reason)) {
         check.told = faults.iter().map(|fault| fault.reason.clone()).collect();
-        reports::tell(update, MessageKind::PostCheck, &faults, input);
+        check.told.extend(sweep::broken_pairs(input));
+        let severity = if stops_runs && verdict == Verdict::Blocked { "critical" } else { "warning" };
+        reports::tell(update, (MessageKind::PostCheck, severity), &faults, input);
     }
 }
 

@@ -78,7 +78,12 @@ pub(super) fn are_alike(old: &[FindingRecord], new: &[FindingRecord]) -> bool {
 }
 
 /// Queues the verdict line with the worst faults, in the write that makes it true.
-pub(super) fn tell((report, status): &mut Update, kind: MessageKind, faults: &[&FindingRecord], input: &Input<'_>) {
+pub(super) fn tell(
+    (report, status): &mut Update,
+    (kind, severity): (MessageKind, &str),
+    faults: &[&FindingRecord],
+    input: &Input<'_>,
+) {
     if is_red(status) && status.outbox.len() >= MAX_FAULTS_TOLD {
         return;
     }
@@ -91,11 +96,6 @@ pub(super) fn tell((report, status): &mut Update, kind: MessageKind, faults: &[&
     lines.extend(faults.iter().take(LINES).map(line));
     lines.extend((faults.len() > LINES).then(|| format!("- and {} more", faults.len() - LINES)));
     lines.push(format!("maint report {name}"));
-    let severity = match status.verdict.parse() {
-        Ok(Verdict::Clear) => "info",
-        Ok(Verdict::Blocked) if kind == MessageKind::PostCheck => "critical",
-        _ => "warning",
-    };
     status.outbox.push(OutboxEntry {
         id: format!("{}/{}/{kind}", report.metadata.uid.as_deref().unwrap_or(name), status.outbox.len()),
         kind: kind.to_string(),

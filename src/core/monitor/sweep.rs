@@ -10,7 +10,7 @@ use jiff::Timestamp;
 use super::Input;
 use super::reports::{self, Update};
 use crate::api::record::{EvidenceRecord, FindingRecord, MaintenanceReportStatus};
-use crate::api::{Finding, GateId, MessageKind, Policy, Reason, ReportKind, Status};
+use crate::api::{Finding, GateId, MessageKind, Policy, ReportKind, Status};
 use crate::config::Settings;
 use crate::facts::Observation;
 use crate::gates::{Verdict, nodes};
@@ -24,15 +24,18 @@ const MAX_PAIRS: usize = 100;
 /// Problems that a report lists, and pairs of each.
 const LISTED: usize = 10;
 
+/// Sweeps in a row, by pair.
+type InARow = BTreeMap<String, i64>;
+
 /// The last sweeps.
 #[derive(Debug, Clone, Default)]
 pub(super) struct Sweeps {
     /// When the last one was, and the seconds from it to the next.
     last: Option<(Timestamp, i64)>,
     /// For how many in a row each pair has been broken.
-    broken: BTreeMap<String, i64>,
-    /// For how many in a row all that was told has been whole.
-    healed: i64,
+    broken: InARow,
+    /// For how many in a row each pair that was told has been whole.
+    healed: InARow,
 }
 
 impl Sweeps {
@@ -48,7 +51,7 @@ impl Sweeps {
     }
 
     pub(super) fn interrupted(&mut self) {
-        self.healed = 0;
+        self.healed.clear();
     }
 
     /// The report as it should be after a sweep, and the gate's finding; nothing where none was due.
@@ -62,35 +65,78 @@ impl Sweeps {
         }
         let slow = input.settings.monitor.sweep_seconds.max(input.size());
         let is_read = input.facts.nodes.known().is_some() && input.facts.maintenances.known().is_some();
-        let Some(matrix) = input.facts.matrix.known().filter(|_| is_read && !input.a_run_is_at_work()) else {
+        let Some(matrix) =
+            input.facts.matrix.known().filter(|all| is_read && !all.cells.is_empty() && !input.a_run_is_at_work())
+        else {
             *self = Self { last: Some((input.now, slow)), ..Self::default() };
             return (None, None);
         };
         let update = self.count(input, matrix, post_check);
         let in_doubt = |count: &i64| (1..input.settings.run.sweeps).contains(count);
-        let soon = self.broken.values().chain([&self.healed]).any(in_doubt);
+        let soon = self.broken.values().chain(self.healed.values()).any(in_doubt);
         let pause =
             if soon { input.settings.run.sweep_interval_seconds.max(input.size() / 10).min(slow) } else { slow };
         self.last = Some((input.now, pause));
-        (update, ask_gate(&input.asked(&[]), GateId::KubeletReachability, NO_NODE))
+        (update, ask_gate(&input.asked(), GateId::KubeletReachability, NO_NODE))
     }
 
     fn count(&mut self, input: &Input<'_>, matrix: &Matrix, check: Option<&MaintenanceReportStatus>) -> Option<Update> {
         let (cells, needed) = (judged(input, matrix), input.settings.run.sweeps);
-        let red = cells.iter().filter(|cell| !matches!(cell.verdict, CellVerdict::Green | CellVerdict::Unknown));
-        let before = std::mem::take(&mut self.broken);
-        self.broken.extend(red.map(|cell| (name(cell), before.get(&name(cell)).map_or(1, |count| count + 1))));
+        self.broken = counted(&self.broken, cells.iter().filter(|cell| is_red(cell)).map(|cell| name(cell)));
         let open = reports::open(input.reports, ReportKind::Sweep);
-        let told = open.and_then(|report| report.status.as_ref()?.check.as_ref()).map_or(&[][..], |check| &check.told);
-        let is_healed = |cell: &Cell| cell.verdict == CellVerdict::Green || !told.contains(&name(cell));
-        let whole = open.is_some() && self.broken.is_empty() && !cells.is_empty() && matrix.cells.iter().all(is_healed);
-        self.healed = if whole { self.healed + 1 } else { 0 };
-        if whole && self.healed >= needed {
-            return Some(healed(input, told));
+        let (told, not_whole) = (told_in(open.and_then(|report| report.status.as_ref())), not_whole(input, matrix));
+        self.healed = counted(&self.healed, told.iter().filter(|pair| !not_whole.contains(*pair)).cloned());
+        let is_left = |pair: &&String| self.healed.get(*pair).is_none_or(|count| *count < needed);
+        let left: Vec<String> = told.iter().filter(is_left).cloned().collect();
+        // A post-check that runs will tell of what stays broken, and one that is red has.
+        let will_tell =
+            check.is_some_and(|status| status.verdict.is_empty() && status.check.iter().all(|one| !one.routine));
+        let is_news = |pair: &String| !will_tell && !told.contains(pair) && !told_in(check).contains(pair);
+        let news = self.broken.iter().filter(|(pair, count)| **count >= needed && is_news(pair));
+        let news: Vec<String> = news.map(|(pair, _)| pair.clone()).take(MAX_PAIRS.saturating_sub(left.len())).collect();
+        if left.is_empty() && news.is_empty() {
+            return open.map(|_| healed(input, told));
         }
-        let sure: Vec<&str> = self.broken.iter().filter(|pair| *pair.1 >= needed).map(|pair| pair.0.as_str()).collect();
-        (!sure.is_empty() && !check.is_some_and(speaks_of_pairs)).then(|| broken(input, &cells, &sure))
+        Some(broken(input, &cells, left, &news))
     }
+}
+
+/// One more for each of these pairs; the others have ended their row.
+fn counted(before: &InARow, pairs: impl Iterator<Item = String>) -> InARow {
+    pairs
+        .map(|pair| (before.get(&pair).map_or(1, |count| count + 1), pair))
+        .map(|(count, pair)| (pair, count))
+        .collect()
+}
+
+fn told_in(status: Option<&MaintenanceReportStatus>) -> &[String] {
+    status.and_then(|status| status.check.as_ref()).map_or(&[], |check| &check.told)
+}
+
+const fn is_red(cell: &Cell) -> bool {
+    !matches!(cell.verdict, CellVerdict::Green | CellVerdict::Unknown)
+}
+
+/// The pairs that sweeps would tell of, if they stay as they are now.
+pub(super) fn broken_pairs(input: &Input<'_>) -> Vec<String> {
+    let cells = input.facts.matrix.known().into_iter().flat_map(|matrix| judged(input, matrix));
+    cells.filter(|cell| is_red(cell)).map(name).take(MAX_PAIRS).collect()
+}
+
+/// A pair whose node is gone, or ignored, is nobody's worry any more.
+fn not_whole(input: &Input<'_>, matrix: &Matrix) -> BTreeSet<String> {
+    let ignored = input.facts.nodes.good().filter(|node| nodes::is_ignored(input.settings, node));
+    let ignored: BTreeSet<&String> = ignored.map(|node| &node.metadata.name).collect();
+    matrix
+        .cells
+        .iter()
+        .filter(|cell| cell.verdict != CellVerdict::Green && !ignored.contains(&cell.node))
+        .map(name)
+        .collect()
+}
+
+fn listed(pairs: &[String]) -> String {
+    some_of(&pairs.iter().map(String::as_str).collect::<Vec<_>>())
 }
 
 fn name(cell: &Cell) -> String {
@@ -107,19 +153,7 @@ fn judged<'a>(input: &Input<'_>, matrix: &'a Matrix) -> Vec<&'a Cell> {
     matrix.cells.iter().filter(counts).collect()
 }
 
-/// The post-check will tell of what is broken, or has.
-fn speaks_of_pairs(status: &MaintenanceReportStatus) -> bool {
-    let of_pairs = |reason: &String| {
-        matches!(
-            reason.parse(),
-            Ok(Reason::KubeletUnreachable | Reason::KubeletUnhealthy | Reason::APIServerUnreachable)
-        )
-    };
-    let told = status.check.iter().flat_map(|check| &check.told).any(of_pairs);
-    status.check.as_ref().is_some_and(|check| !check.routine) && (status.verdict.is_empty() || told)
-}
-
-fn broken(input: &Input<'_>, cells: &[&Cell], pairs: &[&str]) -> Update {
+fn broken(input: &Input<'_>, cells: &[&Cell], left: Vec<String>, news: &[String]) -> Update {
     let seen: Vec<Seen<'_>> = cells.iter().map(|cell| Seen::from(*cell)).collect();
     let context =
         Context { ready: cells.iter().map(|cell| (cell.node.as_str(), true)).collect(), ..Context::default() };
@@ -129,12 +163,10 @@ fn broken(input: &Input<'_>, cells: &[&Cell], pairs: &[&str]) -> Update {
     let mut update = reports::open_or_new(input, ReportKind::Sweep);
     let mut check = update.1.check.take().unwrap_or_default();
     update.1.verdict = Verdict::Blocked.to_string();
-    update.1.message = format!("API server to kubelet, broken although the nodes are Ready: {}", some_of(pairs));
-    let untold = pairs.iter().map(|pair| (*pair).to_owned()).filter(|pair| !check.told.contains(pair));
-    let untold: Vec<String> = untold.take(MAX_PAIRS.saturating_sub(check.told.len())).collect();
-    if !untold.is_empty() {
-        check.told.extend(untold);
-        reports::tell(&mut update, MessageKind::Matrix, &findings.iter().collect::<Vec<_>>(), input);
+    check.told = news.iter().cloned().chain(left).collect();
+    update.1.message = format!("API server to kubelet, broke while the nodes were Ready: {}", listed(&check.told));
+    if !news.is_empty() {
+        reports::tell(&mut update, (MessageKind::Matrix, "warning"), &findings.iter().collect::<Vec<_>>(), input);
     }
     if !reports::are_alike(&check.findings, &findings) {
         check.findings = findings;
@@ -149,9 +181,8 @@ fn healed(input: &Input<'_>, told: &[String]) -> Update {
     update.1.check.get_or_insert_default().findings.clear();
     update.1.message = "API server to kubelet, no longer broken".to_owned();
     if !told.is_empty() {
-        let pairs = some_of(&told.iter().map(String::as_str).collect::<Vec<_>>());
-        update.1.message = format!("{}: {pairs}", update.1.message);
-        reports::tell(&mut update, MessageKind::Matrix, &[], input);
+        update.1.message = format!("{}: {}", update.1.message, listed(told));
+        reports::tell(&mut update, (MessageKind::Matrix, "info"), &[], input);
     }
     update
 }

@@ -124,7 +124,7 @@ fn cell(case: &mut Case, index: usize, verdict: CellVerdict) {
 #[test]
 fn what_begins_a_post_check() {
     #[rustfmt::skip]
-    let rows: [(&str, fn(&mut Leader), &str); 15] = [
+    let rows: [(&str, fn(&mut Leader), &str); 18] = [
         ("nothing happened", |_| {}, ""),
         ("a boot", |l| l.boots("worker2"), "worker2 booted, and no run proved it"),
         ("power-on", |l| for name in NODES { l.boots(name) }, "every node booted"),
@@ -139,9 +139,15 @@ fn what_begins_a_post_check() {
             c.facts.maintenances = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() };
         } }, ""),
         ("a server is away", |l| drop(l.looks(2, AWAY)), ""),
-        ("and back", |l| { l.looks(1, AWAY); l.bend = WELL }, "API server worker2 came back"),
-        ("by a run", |l| { l.run("Returning", 0); l.looks(1, AWAY); l.looks(1, WELL); l.run("Succeeded", 0) }, ""),
-        ("during one that failed", |l| { l.run("Draining", 0); l.looks(1, AWAY); l.looks(1, WELL); l.run("Failed", 0) },
+        ("one slow answer", |l| { l.looks(1, AWAY); l.bend = WELL }, ""),
+        ("two requests are lost", |l| { l.look(); for _ in 0..2 { l.memory.interrupted(Some(now())); } }, ""),
+        ("the only server restarts", |l| {
+            l.looks(1, |c| c.facts.api_servers = api_servers(&[Readiness::Ready]));
+            for _ in 0..2 { l.memory.interrupted(Some(now())); }
+        }, "API server worker1 came back"),
+        ("and back", |l| { l.looks(2, AWAY); l.bend = WELL }, "API server worker2 came back"),
+        ("by a run", |l| { l.run("Returning", 0); l.looks(2, AWAY); l.looks(1, WELL); l.run("Succeeded", 0) }, ""),
+        ("during one that failed", |l| { l.run("Draining", 0); l.looks(2, AWAY); l.looks(1, WELL); l.run("Failed", 0) },
             "API server worker2 came back"),
     ];
     for (row, happens, cause) in rows {
@@ -159,7 +165,7 @@ fn it_is_clear_only_after_an_unbroken_time_and_proves_only_then() {
     assert_eq!(leader.looks(3, WELL) + &leader.looks(1, BLIND) + &leader.looks(2, CUT), "rrrubb");
     assert_eq!(leader.look().reports, [], "the same again is no write");
     assert_eq!(leader.looks(2, WELL), "bb");
-    leader.memory.interrupted();
+    leader.memory.interrupted(None);
     assert_eq!(leader.looks(2, WELL), "bb");
     assert!(leader.proofs().is_empty(), "the verdict is written first");
     assert_eq!(leader.proofs(), ["worker2"]);
@@ -196,6 +202,7 @@ fn a_worker_that_joins_is_proven_without_a_word_and_never_by_tolerance() {
     leader.joins("w4");
     // The matrix has no column of it.
     assert_eq!(leader.looks(2, |case| case.settings.limits.max_unavailable = 5), "rr");
+    assert_eq!(leader.control(), Status::Warn);
     leader.joins("w5");
     let unasked: fn(&mut Case) =
         |case| case.settings.gates = [(GateId::KubeletReachability, crate::api::Policy::Off)].into();
@@ -226,7 +233,7 @@ fn a_pair_is_told_once_when_it_stays_broken_and_once_when_it_stays_whole() {
     assert_eq!(leader.looks(2, CUT) + &leader.looks(5, BLIND), "bbbbbbb", "unknown heals nothing");
     assert_eq!(leader.looks(3, WELL), "bcc");
     let [broke, healed] = leader.told()[..] else { panic!("{:?}", leader.told()) };
-    assert!(broke.contains("API server worker1 has no session to worker2's agent"), "{broke}");
+    assert!(broke.contains("worker1 does not reach the kubelet of node worker2"), "{broke}");
     assert!(healed.contains("no longer broken: worker1 -> worker2"), "{healed}");
 }
 
@@ -234,10 +241,32 @@ fn a_pair_is_told_once_when_it_stays_broken_and_once_when_it_stays_whole() {
 fn a_second_pair_is_news_and_a_node_that_goes_down_heals_none() {
     let mut leader = Leader::new();
     leader.looks(2, CUT);
-    leader.looks(4, |case| cell(case, 2, CellVerdict::Broken));
+    let both: fn(&mut Case) = |case| (1..=2).for_each(|index| cell(case, index, CellVerdict::Broken));
+    leader.looks(4, both);
     assert_eq!(leader.told().len(), 2);
     leader.node("worker2")["status"]["conditions"] = json!([{"type": "Ready", "status": "Unknown"}]);
     assert_eq!(leader.looks(6, CUT), "bbbbbb");
+    leader.looks(4, both);
+    assert_eq!(leader.told().len(), 3, "the second one had healed, and is news again");
+}
+
+#[test]
+fn a_red_post_check_speaks_for_the_pairs_that_it_told_of_and_no_other() {
+    let mut leader = Leader::new();
+    leader.boots("worker2");
+    leader.looks(8, CUT);
+    assert_eq!(leader.told().len(), 1);
+    leader.looks(5, |case| cell(case, 2, CellVerdict::Broken));
+    assert!(leader.told().iter().any(|text| text.contains("were Ready: worker1 -> worker3")), "{:?}", leader.told());
+}
+
+#[test]
+fn a_node_that_is_ignored_meanwhile_is_not_proven() {
+    let mut leader = Leader::new();
+    leader.joins("w4");
+    assert_eq!(leader.looks(3, WELL), "rru");
+    assert_eq!(leader.looks(3, |case| case.settings.limits.ignore_nodes = vec!["w4".into()]), "uuc");
+    assert_eq!((leader.proofs().len(), leader.looks(1, WELL).as_str()), (0, "r"));
 }
 
 #[test]

@@ -206,8 +206,7 @@ fn about(asked: &Asked<'_>) -> Settings {
     let mut settings = asked.settings.clone();
     // That a run may start beside some broken workers does not make them whole.
     settings.limits.max_unavailable = 1;
-    // A run need not wait for Flux; after power-on a person wants to know.
-    settings.gitops.moments = vec![Moment::Settle];
+    settings.limits.ignore_nodes.retain(|name| !asked.nodes.contains(name));
     if !asked.nodes.is_empty() {
         let names = asked.facts.nodes.good().map(|node| &node.metadata.name);
         let others = names.filter(|name| !asked.nodes.contains(name)).cloned();

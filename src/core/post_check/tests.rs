@@ -340,6 +340,14 @@ fn of_named_nodes_workers_that_were_not_named_are_left_out() {
     let missing = check(&case, &named(&["worker2", "worker9"]), false);
     assert_eq!((missing.verdict, line(&missing, "nodes").reason), (Verdict::Blocked, Reason::TargetNotFound));
     assert!(line(&missing, "nodes").message.contains("there is no node worker9; there are: worker1, worker2, worker3"));
+    case.facts.daemon_sets = crate::gates::testing::good(&[daemon_set("agent", 2, 3, (1, 1))]);
+    (case.settings.limits.ignore_nodes, case.settings.limits.max_unavailable) = (named(&["worker3"]), 5);
+    assert_eq!(line(&check(&case, &[], false), "daemon-sets").status, Status::Warn, "its pod is not missed");
+    assert_eq!(
+        line(&check(&case, &named(&["worker3"]), false), "nodes-ready").status,
+        Status::Block,
+        "who is named is judged"
+    );
 }
 
 #[test]

@@ -30,7 +30,7 @@ pub(super) fn text(report: &MaintenanceReport, paint: Paint, now: Timestamp) -> 
     push(&mut text, &format!("{} {}", paint.status(worth, word), tame(&status.message)));
     push(&mut text, &format!("  {}\n", paint.dim(&tame(&context.join(", ")))));
     push_lines(&mut text, &check.findings.iter().map(line).collect::<Vec<_>>(), paint, now);
-    if report.spec.kind == ReportKind::PostCheck.as_str() && worth != Status::Pass {
+    if report.spec.kind == ReportKind::PostCheck.as_str() && worth != Status::Pass && !check.routine {
         let way_out = match acceptance(report) {
             Some(word) => format!("{} accepted it at {}, so it stops no run: {}", word.by, word.at, word.reason),
             None => format!(

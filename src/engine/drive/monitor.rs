@@ -18,7 +18,7 @@ use crate::deliver::Metrics;
 use crate::execute::WriteError;
 use crate::ports::{Observe, Wanted};
 
-/// Pause after a look that failed.
+/// Pause after a delivery could not be written down.
 const PAUSE: Duration = Duration::from_secs(15);
 /// Least time between two looks, whatever wakes.
 const LEAST: Duration = Duration::from_secs(1);
@@ -66,8 +66,9 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
         loop {
             let wait = self.look(&mut memory, &mut mail).await.unwrap_or_else(|error| {
                 tracing::warn!(category = error.category(), %error, "could not look after post-checks and sweeps");
-                memory.interrupted();
-                PAUSE
+                let unanswered =
+                    matches!(error, WriteError::Transport(_) | WriteError::NotRead(_) | WriteError::TimedOut { .. });
+                memory.interrupted(unanswered.then(|| clock.now()))
             });
             let mut next = clock.instant() + wait;
             clock.sleep(LEAST).await;
@@ -111,6 +112,7 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
         if step.finding.is_some() {
             self.aside.notes.add(Look::of(&facts, Some((Moment::Settle, step.finding.as_slice())), settings, now));
         }
+        memory.keep_sightings(&next);
         self.prove(&step.proofs).await;
         for (report, status) in &step.reports {
             self.write(report, status).await?;

@@ -159,6 +159,7 @@ fn with_one_fault_of_each_kind_left_it_is_red_and_that_fault_comes_first() {
             firsts.push((verdict.exit_code(), findings[0].gate.clone()));
             sleep(3 * MINUTE).await;
             assert_eq!(stage.mail.kinds(), ["post-check"; 2], "{id} is told once");
+            Person::new(stage, "person").cordons("n3", false).await;
         });
         assert_nothing_was_touched(&round);
     }
@@ -222,8 +223,10 @@ fn a_pair_that_breaks_by_day_is_one_message_whoever_leads() {
 fn a_leader_that_dies_at_any_write_is_continued() {
     let mut met = BTreeSet::new();
     for k in 1..=40 {
+        let mut power_on = 0;
         let round = night(Shell::Typed, async |stage| {
             mishaps::power_cycle(stage, MINUTE).await;
+            power_on = stage.cluster.lock().trace.steps().len();
             for name in REPLICAS {
                 let faults = &mut stage.cluster.lock().faults;
                 faults.on_write(name, faults.writes(name) + k, Fault::StopUnanswered);
@@ -232,8 +235,13 @@ fn a_leader_that_dies_at_any_write_is_continued() {
             sleep(2 * MINUTE).await;
             assert_eq!((reports(stage).len(), stage.mail.kinds().len()), (2, 2), "write {k}");
         });
-        let last_words = round.history.steps.iter().filter(|step| step.fault.is_some());
-        met.extend(last_words.map(|step| format!("{} {}", step.verb, step.resource)));
+        for name in REPLICAS {
+            let own = round.history.steps[power_on..].iter().filter(|step| step.client == name);
+            let writes = own.filter(|step| matches!(step.verb, "create" | "update" | "patch"));
+            met.extend(
+                (1..).zip(writes).find(|(n, _)| *n == k).map(|(_, step)| format!("{} {}", step.verb, step.resource)),
+            );
+        }
     }
     for write in ["create maintenancereports", "update maintenancereports", "patch nodes"] {
         assert!(met.contains(write), "no leader died at {write}: {met:?}");

@@ -187,6 +187,15 @@ pub(super) const MANAGERS: &[Row] = &[
          budget would hold the drain for ever",
     ),
     (
+        "a post-check names it",
+        |w| *manager(w, "worker2") = instance_manager("worker2", &["pvc-z-e-0"]),
+        |c| (c.moment, c.target) = (crate::api::Moment::Settle, crate::post_check::NO_NODE.to_owned()),
+        crate::api::Status::Warn,
+        Reason::LonghornInstanceManagerOrphaned,
+        "instance manager instance-manager-worker2 on worker2 still lists engine pvc-z-e-0, which does not exist: its \
+         budget would hold the drain for ever",
+    ),
+    (
         "the same without a drain",
         |w| *manager(w, "worker2") = instance_manager("worker2", &["pvc-z-e-0"]),
         cordon_only,
