@@ -330,6 +330,94 @@ spec:
                 description: Since when gates hold it up before commit.
                 nullable: true
                 type: string
+              canary:
+                description: The canary, where one was started.
+                nullable: true
+                properties:
+                  attempt:
+                    default: 0
+                    description: >-
+                      Its number, from 1. Its pod says it too, so that the pod of an earlier one
+                      proves nothing.
+                    format: int64
+                    type: integer
+                  bootId:
+                    default: ""
+                    description: The boot that it is about.
+                    type: string
+                  deadline:
+                    default: ""
+                    description: When it must have ended, RFC 3339 UTC.
+                    type: string
+                  endedAt:
+                    description: When it ended; missing while it is at work.
+                    nullable: true
+                    type: string
+                  message:
+                    default: ""
+                    description: One sentence for people.
+                    type: string
+                  reason:
+                    description: "`Passed`, `CanaryFailed` or `CanaryTimedOut`; empty while it is at work, and if it was called off."
+                    type: string
+                  result:
+                    description: What its program counted.
+                    nullable: true
+                    properties:
+                      server:
+                        description: The DNS server that it asked, with its port.
+                        type: string
+                      tcp:
+                        description: Over TCP.
+                        properties:
+                          answered:
+                            description: Those that were answered with an address in time.
+                            format: int64
+                            type: integer
+                          asked:
+                            description: Queries that were made; none is repeated.
+                            format: int64
+                            type: integer
+                          lost:
+                            additionalProperties:
+                              format: int64
+                              type: integer
+                            description: The others, by what became of them.
+                            type: object
+                        required:
+                        - answered
+                        - asked
+                        type: object
+                      udp:
+                        description: Over UDP.
+                        properties:
+                          answered:
+                            description: Those that were answered with an address in time.
+                            format: int64
+                            type: integer
+                          asked:
+                            description: Queries that were made; none is repeated.
+                            format: int64
+                            type: integer
+                          lost:
+                            additionalProperties:
+                              format: int64
+                              type: integer
+                            description: The others, by what became of them.
+                            type: object
+                        required:
+                        - answered
+                        - asked
+                        type: object
+                    required:
+                    - server
+                    - tcp
+                    - udp
+                    type: object
+                  resumed:
+                    description: "A person said `resume` after it had failed: another attempt follows."
+                    type: boolean
+                type: object
               committedAt:
                 description: When it was committed.
                 nullable: true
@@ -381,7 +469,7 @@ spec:
                 nullable: true
                 type: string
               dns:
-                description: DNS while the node was away.
+                description: DNS over the run.
                 nullable: true
                 properties:
                   changes:
@@ -389,19 +477,53 @@ spec:
                     description: How often the number changed.
                     format: int64
                     type: integer
+                  countedUntil:
+                    description: Up to when all this is counted, RFC 3339 UTC.
+                    nullable: true
+                    type: string
+                  events:
+                    description: The first number and each change, oldest first; cut in the middle.
+                    items:
+                      description: The number of ready DNS endpoints from an instant on.
+                      properties:
+                        at:
+                          default: ""
+                          description: When it was seen, RFC 3339 UTC.
+                          type: string
+                        ready:
+                          description: How many; missing where that is not known.
+                          format: int64
+                          nullable: true
+                          type: integer
+                      type: object
+                    type: array
+                  eventsLeftOut:
+                    description: How many events were cut.
+                    format: int64
+                    type: integer
                   lastReady:
-                    default: 0
                     description: The last number seen.
                     format: int64
+                    nullable: true
                     type: integer
                   minReady:
+                    description: Lowest number seen; missing if they could never be counted.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  unknownSeconds:
                     default: 0
-                    description: Lowest number of ready endpoints seen.
+                    description: "Seconds of which nothing is known, rounded up: reads failed, or a leader went with what it had seen."
                     format: int64
                     type: integer
-                  zeroReadyObservations:
+                  unwatchedSeconds:
                     default: 0
-                    description: Observations that saw none ready.
+                    description: "Whole seconds in which they were read now and then but not watched: a short gap may have been missed."
+                    format: int64
+                    type: integer
+                  zeroReadySeconds:
+                    default: 0
+                    description: Seconds in which none was ready, rounded up.
                     format: int64
                     type: integer
                 type: object
@@ -1209,6 +1331,65 @@ spec:
                 items:
                   description: A run of a window.
                   properties:
+                    dns:
+                      description: DNS over the run.
+                      nullable: true
+                      properties:
+                        changes:
+                          default: 0
+                          description: How often the number changed.
+                          format: int64
+                          type: integer
+                        countedUntil:
+                          description: Up to when all this is counted, RFC 3339 UTC.
+                          nullable: true
+                          type: string
+                        events:
+                          description: The first number and each change, oldest first; cut in the middle.
+                          items:
+                            description: The number of ready DNS endpoints from an instant on.
+                            properties:
+                              at:
+                                default: ""
+                                description: When it was seen, RFC 3339 UTC.
+                                type: string
+                              ready:
+                                description: How many; missing where that is not known.
+                                format: int64
+                                nullable: true
+                                type: integer
+                            type: object
+                          type: array
+                        eventsLeftOut:
+                          description: How many events were cut.
+                          format: int64
+                          type: integer
+                        lastReady:
+                          description: The last number seen.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        minReady:
+                          description: Lowest number seen; missing if they could never be counted.
+                          format: int64
+                          nullable: true
+                          type: integer
+                        unknownSeconds:
+                          default: 0
+                          description: "Seconds of which nothing is known, rounded up: reads failed, or a leader went with what it had seen."
+                          format: int64
+                          type: integer
+                        unwatchedSeconds:
+                          default: 0
+                          description: "Whole seconds in which they were read now and then but not watched: a short gap may have been missed."
+                          format: int64
+                          type: integer
+                        zeroReadySeconds:
+                          default: 0
+                          description: Seconds in which none was ready, rounded up.
+                          format: int64
+                          type: integer
+                      type: object
                     message:
                       description: One sentence.
                       type: string

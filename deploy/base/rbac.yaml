@@ -78,6 +78,10 @@ rules:
   - apiGroups: [apps]
     resources: [daemonsets]
     verbs: [watch]
+  # count ready DNS endpoints between two looks
+  - apiGroups: [discovery.k8s.io]
+    resources: [endpointslices]
+    verbs: [watch]
   # read a record again; wake up when one changes
   - apiGroups: [maint.dev]
     resources: [maintenances]

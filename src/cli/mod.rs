@@ -1,6 +1,7 @@
 //! The command line: parse, run a verb, answer with an exit code. Data goes to stdout, talk to stderr.
 
 mod ask;
+mod canary;
 mod check;
 mod claim;
 mod cluster;
@@ -167,6 +168,8 @@ enum Verb {
     PostCheck(post_check::PostCheck),
     /// Run the service: stand for the Lease, drive runs while leading
     Serve(serve::Serve),
+    /// Ask DNS many times over UDP and TCP and count the losses: what the canary's pod runs. Changes nothing
+    Canary(canary::Canary),
     /// Ask for a reboot of a node and watch it to its proof
     Reboot(reboot::Reboot),
     /// Make a node free, run a command once, have the node proven
@@ -233,6 +236,7 @@ pub async fn run() -> Exit {
         Verb::Matrix(matrix) => Box::pin(matrix.run(&cli.common)).await,
         Verb::PostCheck(check) => Box::pin(check.run(&cli.common)).await,
         Verb::Serve(serve) => serve.run(&cli.common).await,
+        Verb::Canary(canary) => canary.run(&cli.common).await,
         Verb::Reboot(reboot) => Box::pin(reboot.run(&cli.common)).await,
         Verb::Run(run) => Box::pin(run.run(&cli.common)).await,
         Verb::Done(done) => done.run(&cli.common).await,

@@ -8,6 +8,7 @@
 
 pub mod api;
 pub mod config;
+pub mod dns;
 pub mod doctor;
 pub mod drain;
 pub mod election;

@@ -21,7 +21,9 @@ fn manifests() -> Vec<PathBuf> {
 
 #[test]
 fn the_roles_are_the_table_of_rights() {
-    for (part, folder) in [(Part::Base, "base"), (Part::Actions, "actions"), (Part::Kured, "kured")] {
+    for (part, folder) in
+        [(Part::Base, "base"), (Part::Actions, "actions"), (Part::Canary, "canary"), (Part::Kured, "kured")]
+    {
         same_or_bless(&root().join(format!("deploy/{folder}/rbac.yaml")), &manifest(part));
     }
 }

@@ -9,6 +9,7 @@
 )]
 
 mod api;
+mod canary;
 mod check;
 mod config;
 mod custom;

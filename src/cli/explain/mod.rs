@@ -9,6 +9,7 @@ use clap::Args;
 use maint_core::api::{GateId, Reason, UnknownName, names};
 use maint_core::gates::custom::REASONS as CUSTOM_REASONS;
 use maint_core::gates::{COMMON_REASONS, GATES, GateSpec, spec_of};
+use maint_core::plan::CANARY_REASONS;
 use serde_json::{Value, json};
 
 use super::{Common, Exit, Failure, Output, terminal};
@@ -94,9 +95,11 @@ fn list() -> String {
             let _ = writeln!(text, "    {reason}");
         }
     }
-    text.push_str("\nany gate\n");
-    for reason in COMMON_REASONS {
-        let _ = writeln!(text, "    {reason}");
+    for (title, reasons) in [("any gate", COMMON_REASONS), ("the canary", CANARY_REASONS)] {
+        let _ = write!(text, "\n{title}\n");
+        for reason in reasons {
+            let _ = writeln!(text, "    {reason}");
+        }
     }
     text
 }
@@ -124,6 +127,8 @@ fn of_reason(reason: Reason) -> String {
         "any gate".to_owned()
     } else if CUSTOM_REASONS.contains(&reason) {
         "any custom gate".to_owned()
+    } else if CANARY_REASONS.contains(&reason) {
+        "the canary".to_owned()
     } else {
         gates.join(", ")
     };

@@ -41,6 +41,8 @@ runbooks! {
     TargetCordonedByOther,
     CordonRemoved,
     NodeDidNotReboot,
+    CanaryFailed,
+    CanaryTimedOut,
     NodeAddressChanged,
     NodeNotReady,
     NodeLeaseStale,

@@ -18,6 +18,8 @@ pub const ANNOTATION_PROVEN: &str = "maint.dev/proven";
 
 /// Pod annotation: "true" lets a drain evict a pod that nothing would bring back.
 pub const ANNOTATION_EVICT: &str = "maint.dev/evict";
+/// Annotation of a canary's pod: the uid of its record and the number of its attempt, as `uid/2`.
+pub const ANNOTATION_CANARY: &str = "maint.dev/canary";
 /// Pod label of Cluster API: "skip" or "wait-completed".
 pub const LABEL_DRAIN: &str = "cluster.x-k8s.io/drain";
 
@@ -44,6 +46,8 @@ pub const STATE_SINCE_KEY: &str = "since";
 pub const REPORTING_CONTROLLER: &str = "maint.dev/maint";
 /// The service account whose token asks for the matrix, in maint's namespace.
 pub const PROBE_ACCOUNT: &str = "maint-probe";
+/// The canary's namespace, service account and container.
+pub const CANARY: &str = "maint-canary";
 /// The leader's Lease in maint's namespace.
 pub const LEASE: &str = "maint";
 

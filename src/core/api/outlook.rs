@@ -111,6 +111,8 @@ const fn usual(reason: Reason) -> (Heals, &'static str) {
         Reason::TargetCordonedByOther => (No, "the cordon taken off by whoever set it"),
         Reason::CordonRemoved => (No, "a new run, whose cordon is left alone"),
         Reason::NodeDidNotReboot => (Perhaps, "a new boot of the node"),
+        Reason::CanaryFailed => (No, "DNS that works from the node, and `maint resume`"),
+        Reason::CanaryTimedOut => (No, "a pod that runs on the node, and `maint resume`"),
         Reason::NodeAddressChanged => (No, "a look at whatever still names the old address"),
         Reason::NodeNotReady => (Perhaps, "that node Ready again"),
         Reason::NodeLeaseStale => (Perhaps, "a kubelet that renews its Lease, by a right clock"),

@@ -303,6 +303,12 @@ names! {
         /// A virtual machine on the target waits for something outside of KubeVirt to move it.
         VirtualMachineMovedByOthers = "VirtualMachineMovedByOthers",
 
+        // the canary, which is no gate
+        /// The canary lost too many DNS queries, or ended without a result.
+        CanaryFailed = "CanaryFailed",
+        /// The canary did not end in time.
+        CanaryTimedOut = "CanaryTimedOut",
+
         // control-plane
         /// An expected API server does not answer that it is ready.
         APIServerNotReady = "APIServerNotReady",

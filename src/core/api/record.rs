@@ -3,11 +3,16 @@
 //! Flat structs and plain texts: a schema is generated from them, and internally tagged enums break that. Texts that
 //! come from an enum of `api` are parsed where they are used; an unknown one never passes for a known one.
 
+mod canary;
+mod dns;
+
 use kube_derive::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Acceptance, CheckRecord};
+pub use canary::{CanaryRecord, CanaryResult, QueryCounts};
+pub use dns::{DnsEvent, DnsRecord};
 
 /// What somebody wants: one maintenance of one node.
 #[derive(CustomResource, Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -219,9 +224,12 @@ pub struct MaintenanceStatus {
     /// The matrix before and after.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub matrix: Option<MatrixRecord>,
-    /// DNS while the node was away.
+    /// DNS over the run.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub dns: Option<DnsRecord>,
+    /// The canary, where one was started.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub canary: Option<CanaryRecord>,
     /// kstatus conditions and our own.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub conditions: Vec<ConditionRecord>,
@@ -454,20 +462,6 @@ pub struct MatrixRecord {
     pub broken: Vec<String>,
 }
 
-/// DNS while the node was away.
-#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "camelCase", default)]
-pub struct DnsRecord {
-    /// Lowest number of ready endpoints seen.
-    pub min_ready: i64,
-    /// Observations that saw none ready.
-    pub zero_ready_observations: i64,
-    /// How often the number changed.
-    pub changes: i64,
-    /// The last number seen.
-    pub last_ready: i64,
-}
-
 /// A condition.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
@@ -643,6 +637,9 @@ pub struct ReportedRun {
     pub message: String,
     /// Seconds from its cordon to its end, or to the report.
     pub seconds: i64,
+    /// DNS over the run.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub dns: Option<DnsRecord>,
 }
 
 /// A node that wanted to be maintained and was not.

@@ -22,6 +22,8 @@ names! {
         TargetPods = "target-pods",
         /// The pods that act on nodes. Only a run asks.
         ActionPods = "action-pods",
+        /// The pods of the canary. Only a run with a canary asks.
+        CanaryPods = "canary-pods",
         /// Pods of all namespaces that no node was found for: why a replacement does not come. Only a drain asks.
         UnscheduledPods = "unscheduled-pods",
         /// maint's own pods. Only a run asks.

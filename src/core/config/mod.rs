@@ -4,6 +4,7 @@
 
 mod action;
 mod alerts;
+mod canary;
 pub mod custom;
 mod drain;
 mod election;
@@ -25,6 +26,7 @@ use crate::api::{GateId, Moment, Policy};
 
 pub use action::{ActionSettings, PodAction};
 pub use alerts::Alerts;
+pub use canary::Canary;
 pub use drain::{DrainRule, DrainSettings, PodSelection, Then};
 pub use election::Election;
 pub use kured::{KuredSettings, SentinelPod};
@@ -80,6 +82,8 @@ pub struct Settings {
     pub drain: DrainSettings,
     /// How nodes are made to go down.
     pub action: ActionSettings,
+    /// A pod that proves the returned node.
+    pub canary: Canary,
     /// kured, the partner that reboots.
     pub kured: KuredSettings,
     /// What the service looks at between runs.
@@ -116,6 +120,7 @@ impl Default for Settings {
             run: RunSettings::default(),
             drain: DrainSettings::default(),
             action: ActionSettings::default(),
+            canary: Canary::default(),
             kured: KuredSettings::default(),
             monitor: MonitorSettings::default(),
             election: Election::default(),

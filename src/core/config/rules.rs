@@ -1,5 +1,6 @@
 //! What values must hold beyond their type, each with the reason why.
 
+mod canary;
 mod custom;
 mod drain;
 mod kured;
@@ -213,6 +214,7 @@ pub(super) const RULES: &[Rule] = &[
         broken: drain::selections,
     },
     Rule { why: "runbooks/operations/custom-gates.md of the project explains every key", broken: custom::gates },
+    Rule { why: "the canary runs maint's own image, and must be able both to pass and to fail", broken: canary::keys },
     Rule { why: "a database is at least one pod in one namespace, known by its labels", broken: workloads::databases },
     Rule { why: "without labels every pod would be taken for one", broken: workloads::identity_providers },
     Rule { why: "a pod needs a second to end, and no drain waits for longer than a day", broken: drain::graces },

@@ -6,6 +6,7 @@
 
 mod alert;
 pub mod backup;
+mod canary_pod;
 mod cilium_node;
 pub mod cnpg;
 mod common;
@@ -40,6 +41,7 @@ mod volume_attachment;
 mod webhooks;
 
 pub use alert::Alert;
+pub use canary_pod::CanaryPod;
 pub use cilium_node::CiliumNode;
 pub use common::{Condition, Identity, LabelSelector, Metadata, OwnerReference, Pairs, TriState};
 pub use config_map::ConfigMap;
@@ -87,6 +89,8 @@ pub struct Facts {
     pub target_pods: Listed<Pod>,
     /// The pods that act on nodes; asked by a run only.
     pub action_pods: Listed<Pod>,
+    /// The pods of the canary; asked by a run only.
+    pub canary_pods: Listed<CanaryPod>,
     /// Pods that no node was found for; asked by a drain only.
     pub unscheduled_pods: Listed<Pod>,
     /// maint's own pods; asked by a run only.
@@ -189,7 +193,8 @@ pub trait Fill {
 
 impl Facts {
     /// Fills every list that `check` reads; `target_pods` with those of all nodes. What only a run asks (`action_pods`,
-    /// `unscheduled_pods`, `own_pods`) and what only a live cluster answers (`api_servers`, `matrix`, `alerts`) is left as it is.
+    /// `canary_pods`, `unscheduled_pods`, `own_pods`) and what only a live cluster answers (`api_servers`, `matrix`,
+    /// `alerts`) is left as it is.
     pub fn fill(&mut self, from: &mut impl Fill) {
         self.nodes = from.list(&Node::SPEC);
         self.leases = from.list(&Lease::SPEC);

@@ -3,9 +3,9 @@
 use serde_json::Value;
 
 use super::{
-    CiliumNode, ConfigMap, DaemonSet, Deployment, EndpointSlice, Fields, HorizontalPodAutoscaler, Item, Job, KuredPod,
-    Lease, Maintenance, MaintenanceReport, Malformed, Node, PersistentVolume, Pod, PodDisruptionBudget, ReplicaSet,
-    Service, StatefulSet, VolumeAttachment, Webhooks, backup, cnpg, flux, kubevirt, longhorn, upgrade,
+    CanaryPod, CiliumNode, ConfigMap, DaemonSet, Deployment, EndpointSlice, Fields, HorizontalPodAutoscaler, Item, Job,
+    KuredPod, Lease, Maintenance, MaintenanceReport, Malformed, Node, PersistentVolume, Pod, PodDisruptionBudget,
+    ReplicaSet, Service, StatefulSet, VolumeAttachment, Webhooks, backup, cnpg, flux, kubevirt, longhorn, upgrade,
 };
 use crate::api::SourceId;
 
@@ -103,6 +103,7 @@ pub const SOURCES: &[SourceSpec] = &[
     Pod::SPEC,
     Pod::ON_TARGET,
     Pod::ACTIONS,
+    CanaryPod::SPEC,
     Pod::UNSCHEDULED,
     Pod::OWN,
     KuredPod::SPEC,

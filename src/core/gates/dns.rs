@@ -3,6 +3,8 @@
 //! An endpoint counts if it is ready, not terminating, and on a node that is Ready with a fresh Lease: the endpoint
 //! of a dead node stays ready until the node is marked (up to 50 s).
 
+pub(super) mod sight;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::listing::{Listing, built_in};
@@ -102,8 +104,7 @@ pub(crate) const READS: &[SourceId] =
 
 /// How many DNS endpoints count, for the proof of a run: as gate `coredns-replicas` counts them. None where that
 /// cannot be told for certain, so that a server that did not answer is never written down as a moment without DNS.
-#[must_use]
-pub fn ready_dns_endpoints(input: &GateInput<'_>) -> Option<usize> {
+fn ready_dns_endpoints(input: &GateInput<'_>) -> Option<usize> {
     let mut draft = Draft::new(GateId::CorednsReplicas, input);
     let counted = match read(&mut draft, input) {
         Some(dns) if dns.doubtful() > 0 => return None,

@@ -58,7 +58,7 @@ use crate::config::{Scope, Settings};
 use crate::facts::Facts;
 
 pub(crate) use dns::READS as DNS_READS;
-pub use dns::ready_dns_endpoints;
+pub(crate) use dns::sight::DnsSight;
 pub use draft::{Draft, Read};
 pub(crate) use drain::acts_on_nodes;
 pub use each::Survey;
@@ -264,7 +264,7 @@ mod tests {
     #[test]
     fn every_gate_has_one_row_and_every_reason_a_gate() {
         assert_eq!(GATES.iter().map(|gate| gate.id).collect::<Vec<_>>(), GateId::ALL.to_vec());
-        for reason in Reason::ALL {
+        for reason in Reason::ALL.iter().filter(|reason| !crate::plan::CANARY_REASONS.contains(reason)) {
             let owners = GATES.iter().filter(|gate| gate.reasons.contains(reason)).count();
             let common = usize::from(COMMON_REASONS.contains(reason) || custom::REASONS.contains(reason));
             assert!(owners + common >= 1, "{reason} belongs to no gate");

@@ -74,6 +74,22 @@ pub enum Act {
         /// Its uid.
         uid: String,
     },
+    /// Creates the canary's pod; its name is the record's.
+    CreateCanaryPod {
+        /// Name of the pod.
+        name: String,
+        /// The node.
+        node: String,
+        /// Which attempt of which record it is.
+        mark: String,
+    },
+    /// Deletes it.
+    DeleteCanaryPod {
+        /// Name of the pod.
+        name: String,
+        /// Its uid.
+        uid: String,
+    },
     /// Changes kured's lock from what was read to something else, by compare-and-swap of the value.
     SetLock(SetLock),
     /// Writes that the node was found good after its present boot.
@@ -105,6 +121,8 @@ impl Act {
             Self::CreateSentinelPod { wanted_on: Some(_), .. } => "create-sentinel",
             Self::CreateSentinelPod { wanted_on: None, .. } => "remove-sentinel",
             Self::DeleteSentinelPod { .. } => "delete-sentinel-pod",
+            Self::CreateCanaryPod { .. } => "create-canary",
+            Self::DeleteCanaryPod { .. } => "delete-canary",
             Self::SetLock(set) => set.why.as_str(),
             Self::MarkProven { .. } => "mark-proven",
         }

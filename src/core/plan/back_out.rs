@@ -15,7 +15,7 @@ use crate::api::{Action, MessageKind, Outcome, Phase};
 use crate::facts::Node;
 
 /// `--request-timeout` of kube-apiserver: a create that was sent is done or refused by then. In seconds.
-const LATE_CREATE_SECONDS: i64 = 60;
+pub(super) const LATE_CREATE_SECONDS: i64 = 60;
 /// Stands before the message while it waits for unhalt.
 const HALTED: &str = "waits for unhalt or cancel: ";
 

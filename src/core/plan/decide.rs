@@ -5,7 +5,7 @@ use super::kept::record_of;
 use super::phase_of;
 use super::run::{ActionPod, Run, SOON_SECONDS, Target};
 use super::time::{after, parse_time, stamp};
-use super::{lock, sentinel};
+use super::{canary, lock, sentinel};
 use crate::api::record::{FindingRecord, OutboxEntry, TimelineEntry};
 use crate::api::{Evidence, Finding, MessageKind, Outcome, Phase, Status};
 use crate::planted::{self, Bug};
@@ -212,12 +212,13 @@ impl Run<'_> {
             Phase::Succeeded => "is done".to_owned(),
             _ => format!("was not maintained, {} ({outcome})", phase.as_str().to_lowercase()),
         };
-        let text = format!("{} {verdict}: {why}{warnings}", self.node_name());
+        let outage = self.status.dns.as_ref().map(|dns| dns.outage_beside(&why)).unwrap_or_default();
+        let text = format!("{} {verdict}: {why}{outage}{warnings}", self.node_name());
         self.tell(kind, severity, text);
     }
 
-    /// A terminal record takes away what is left of it (action pod, sentinel, hold of kured's lock) and lets go of its
-    /// finalizer; then the run is done.
+    /// A terminal record takes away what is left of it (action pod, sentinel, hold of kured's lock, canary) and lets go
+    /// of its finalizer; then the run is done.
     pub(super) fn release_record(&mut self) {
         if !self.has_finalizer() {
             // It never started, or all is taken away: the finalizer goes last.
@@ -242,6 +243,9 @@ impl Run<'_> {
         // to be given back, and the file goes only when there is nothing to be shown any more.
         if !lock::may_end(self, node) || !sentinel::is_gone(self, node) || !self.gave_lock_back() {
             return;
+        }
+        if !canary::is_gone(self) {
+            return self.look_again_in(SOON_SECONDS);
         }
         self.act(Act::RemoveFinalizer);
         self.look_again_in(0);

@@ -5,7 +5,7 @@
 use super::Act;
 use super::before_commit::returned;
 use super::run::{LOOK_SECONDS, Run, SOON_SECONDS, Target};
-use super::{returning, settle, verify};
+use super::{canary, returning, settle, verify};
 use crate::api::{Moment, Outcome, Phase};
 use crate::config::WhenHealed;
 use crate::facts::Node;
@@ -55,7 +55,7 @@ pub(super) fn step(run: &mut Run<'_>) {
             returned(run, node);
             return run.enter(Phase::Verifying, "the node is back after all");
         }
-        if was_back && verify::is_green(&findings) {
+        if was_back && verify::is_green(&findings) && !canary::holds(run, node) {
             return run.enter(Phase::Verifying, "what was broken is whole: proven anew");
         }
     }
@@ -66,6 +66,7 @@ pub(super) fn step(run: &mut Run<'_>) {
 fn resume(run: &mut Run<'_>, node: &Node, by: &str, accept: bool, unsettled: bool) {
     if !accept {
         run.heard_resume();
+        canary::resume(run);
         if run.status.returned_at.is_none() {
             returned(run, node);
         }

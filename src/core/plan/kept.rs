@@ -4,40 +4,27 @@ use super::phase_of;
 use super::run::Run;
 use super::time::{parse_time, stamp};
 use crate::api::record::{DnsRecord, EvidenceRecord, FindingRecord, OutlookRecord};
-use crate::api::{Evidence, Finding, Moment, Outlook, Status};
-use crate::gates;
+use crate::api::{Evidence, Finding, Outlook, Status};
 use crate::matrix::CellVerdict;
 
 /// Pairs of the matrix kept.
 const MAX_PAIRS: usize = 8;
 
 impl Run<'_> {
-    /// Counts DNS endpoints while the run is in flight: the lowest number is part of the proof.
-    pub(super) fn watch_dns(&mut self) {
-        if !phase_of(self.input.record).is_in_flight() {
-            return;
+    /// Takes the figures of DNS while the run is in flight: they are part of the proof.
+    pub(super) fn keep_dns(&mut self) {
+        if let Some(dns) = self.input.dns.filter(|_| phase_of(self.input.record).is_in_flight()) {
+            self.status.dns = Some(dns.clone());
         }
-        let Some(ready) = self.ask(Moment::Settle, gates::ready_dns_endpoints) else { return };
-        let ready = i64::try_from(ready).unwrap_or(i64::MAX);
-        match &mut self.status.dns {
-            Some(dns) => {
-                if dns.last_ready != ready {
-                    dns.changes += 1;
-                    dns.last_ready = ready;
-                    if ready == 0 {
-                        dns.zero_ready_observations += 1;
-                    }
-                }
-                dns.min_ready = dns.min_ready.min(ready);
-            }
-            none => {
-                *none = Some(DnsRecord {
-                    min_ready: ready,
-                    last_ready: ready,
-                    zero_ready_observations: i64::from(ready == 0),
-                    changes: 0,
-                });
-            }
+    }
+
+    /// That time went by is worth no write: seconds are written with a change of the number, or with something else.
+    pub(super) fn spare_dns_write(&mut self) {
+        let Some(written) = &self.input.record.status else { return };
+        let news = |dns: &DnsRecord| (dns.changes, dns.min_ready);
+        let counted = std::mem::replace(&mut self.status.dns, written.dns.clone());
+        if self.status != *written || counted.as_ref().map(news) != written.dns.as_ref().map(news) {
+            self.status.dns = counted;
         }
     }
 

@@ -50,6 +50,7 @@ mod act;
 mod annotated;
 mod back_out;
 mod before_commit;
+mod canary;
 mod closing;
 mod decide;
 mod drain;
@@ -74,7 +75,7 @@ mod words;
 
 use jiff::Timestamp;
 
-use crate::api::record::{Maintenance, MaintenanceStatus};
+use crate::api::record::{DnsRecord, Maintenance, MaintenanceStatus};
 use crate::api::{Finding, Moment, Outcome, Phase};
 use crate::config::Settings;
 use crate::drain::{Answers, Awaits};
@@ -83,6 +84,7 @@ use crate::facts::Facts;
 pub use act::{Act, LockChange, SetLock};
 pub(crate) use annotated::unattended_action;
 pub use annotated::{ANNOTATED_SOURCES, Annotated, annotated, annotated_nodes};
+pub use canary::CANARY_REASONS;
 pub(crate) use kept::finding_of;
 pub(crate) use owned::is_proven;
 pub use owned::owner_of;
@@ -115,6 +117,8 @@ pub struct StepInput<'a> {
     pub seat: Option<&'a OwnSeat>,
     /// A watch on the node's pods tells when they are gone: they need not be looked for every other second.
     pub watched: bool,
+    /// DNS over the run so far, by [`crate::dns::Tally`]; none leaves the record's figures as they are.
+    pub dns: Option<&'a DnsRecord>,
     /// Now.
     pub now: Timestamp,
 }
@@ -156,7 +160,8 @@ pub fn step(input: &StepInput<'_>) -> Step {
     }
     run.status.term = input.term;
     run.status.observed_generation = input.record.metadata.generation.unwrap_or_default();
-    run.watch_dns();
+    run.keep_dns();
+    canary::judge(&mut run);
     run.hear_what_is_idle(phase);
     if phase.is_committed() && phase != Phase::Held && run.boot_id_before().is_empty() {
         run.hold(Outcome::NotVerified.as_str(), "critical", "the record has lost what it knew of the node");
@@ -178,6 +183,7 @@ pub fn step(input: &StepInput<'_>) -> Step {
     if let Target::Here(node) = run.target() {
         run.keep_lock(node);
     }
+    canary::clean_up(&mut run);
     run.finish()
 }
 

@@ -86,6 +86,7 @@ impl<'a> Run<'a> {
             Phase::Pending.as_str().clone_into(&mut self.status.phase);
         }
         super::super::report::conditions::update(&mut self.status, self.input.now);
+        self.spare_dns_write();
         Step {
             status: self.status,
             acts: self.acts,

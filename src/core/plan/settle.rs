@@ -66,6 +66,10 @@ pub(super) fn settling(run: &mut Run<'_>) {
         Target::Gone => return held::node_is_gone(run),
         Target::Unknown => return run.look_again_in(SOON_SECONDS),
     };
+    // A canary speaks for one boot, and only Verifying starts one.
+    if run.status.canary.is_some() && booted_again(run, node) {
+        return;
+    }
     if run.has_another_boot(node) {
         // Its gates ask all that Verifying asks: no need to go back, but it begins anew.
         run.warn("the node booted once more while the cluster settled");
@@ -184,8 +188,9 @@ fn proof(run: &Run<'_>) -> String {
         parts.push(format!("{} pods moved", drain.evicted));
     }
     if let Some(dns) = &run.status.dns {
-        parts.push(format!("DNS never below {}", dns.min_ready));
+        parts.push(dns.to_string());
     }
+    parts.extend(run.status.canary.iter().map(|canary| canary.message.clone()));
     parts.join(", ")
 }
 

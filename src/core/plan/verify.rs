@@ -4,7 +4,7 @@ use super::before_commit::returned;
 use super::held;
 use super::run::{LOOK_SECONDS, Run, SOON_SECONDS, Target};
 use super::time::{after, parse_time, stamp};
-use super::{Act, owned, settle};
+use super::{Act, canary, owned, settle};
 use crate::api::record::MatrixRecord;
 use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase};
 use crate::facts::{Item, Node, Observation};
@@ -29,6 +29,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     settle::note_cordon(run, node);
     if let Some(word) = run.new_resume() {
         run.heard_resume();
+        canary::resume(run);
         if word.accept && run.hold_on(node).is_free() {
             return held::accept_unproven(run, &word.by);
         }
@@ -147,6 +148,9 @@ fn green(run: &mut Run<'_>, node: &Node) {
     }
     if run.waits_for_unhalt("proven") {
         return run.look_again_in(LOOK_SECONDS);
+    }
+    if !canary::has_passed(run, node) {
+        return;
     }
     if run.was_unschedulable() {
         return settle::leave_their_cordon(run, node);

@@ -83,6 +83,10 @@ pub fn wanted(record: &Maintenance, settings: &Settings, awaits: Option<&Awaits>
             sources.insert(SourceId::ReplicaSets);
         }
     }
+    let had_canary = record.status.as_ref().is_some_and(|status| status.canary.is_some());
+    if had_canary || (settings.canary.enabled && phase == Phase::Verifying) {
+        sources.insert(SourceId::CanaryPods);
+    }
     let by_kured = record.spec.action == Action::Kured.as_str();
     let closing = kured.is_some_and(|kured| kured.closing.is_some());
     if closing || (by_kured && matches!(phase, Phase::Pending | Phase::Returning | Phase::BackingOut)) {

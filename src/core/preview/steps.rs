@@ -58,8 +58,9 @@ pub(super) fn steps(
         step(
             Phase::Verifying,
             format!(
-                "prove it: every API server reaches its kubelet, {} sweeps in a row; its DaemonSets are back",
-                run.sweeps
+                "prove it: every API server reaches its kubelet, {} sweeps in a row; its DaemonSets are back{}",
+                run.sweeps,
+                if question.settings.canary.enabled { "; a canary there gets answers from DNS" } else { "" }
             ),
             Some(run.verify_timeout_seconds),
             HELD,

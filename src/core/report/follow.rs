@@ -271,7 +271,7 @@ mod tests {
         none.status = None;
         let mut warned = finding("X", "y");
         warned.status = "warn".into();
-        let rows = [
+        let rows = vec![
             ("no leader", none, "+00:01:00 no leader has taken it yet"),
             (
                 "nothing stops it",

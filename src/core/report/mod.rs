@@ -5,6 +5,7 @@
 mod check;
 pub(crate) mod conditions;
 pub mod delivery;
+mod dns;
 mod doctor;
 mod draining;
 pub mod events;

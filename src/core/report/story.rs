@@ -261,12 +261,10 @@ fn numbers(text: &mut String, status: &MaintenanceStatus) {
         section(text, "matrix", &std::iter::once(vec![tame(&line)]).chain(broken).collect::<Vec<_>>());
     }
     if let Some(dns) = &status.dns {
-        let zero = match dns.zero_ready_observations {
-            0 => String::new(),
-            times => format!(", NONE {times} times"),
-        };
-        let line = format!("never below {} ready endpoints{zero}, {} changes", dns.min_ready, dns.changes);
-        section(text, "dns", &[vec![line]]);
+        section(text, "dns", &super::dns::rows(dns));
+    }
+    if let Some(canary) = &status.canary {
+        section(text, "canary", &[vec![format!("attempt {}", canary.attempt), tame(&canary.message)]]);
     }
 }
 
@@ -335,7 +333,7 @@ pub(super) fn messages(text: &mut String, outbox: &[OutboxEntry]) {
 mod tests {
     use super::*;
     use crate::api::record::{
-        DnsRecord, DrainRecord, EvidenceRecord, MatrixRecord, NodeRecord, PendingDelivery, TimelineEntry, Word,
+        DrainRecord, EvidenceRecord, MatrixRecord, NodeRecord, PendingDelivery, TimelineEntry, Word,
     };
     use crate::report::testing::{at, record};
 
@@ -453,7 +451,7 @@ mod tests {
             }];
             status.drain = Some(DrainRecord { planned: 12, evicted: 12, ..DrainRecord::default() });
             status.matrix = Some(MatrixRecord { before: "9/9".into(), after: "8/9".into(), broken: vec!["a".into()] });
-            status.dns = Some(DnsRecord { min_ready: 1, changes: 2, ..DnsRecord::default() });
+            status.dns = Some(crate::report::testing::dns_outage());
             status.warnings = vec!["odd".into()];
             status.outbox = vec![OutboxEntry {
                 kind: "held".into(),
@@ -496,7 +494,12 @@ matrix
   a
 
 dns
-  never below 1 ready endpoints, 2 changes
+  NO DNS for 4 s (unknown for 6 s), 2 changes; not watched for 5 s, in which a short gap may have been missed
+  2026-11-30T01:10:00Z  1 ready
+  2026-11-30T01:10:10Z  NONE ready
+  2026-11-30T01:10:14Z  unknown
+  2026-11-30T01:10:20Z  1 ready
+  2026-11-30T01:10:30Z  counted until here
 
 words
   cancel  2026-11-30T01:21:00Z  by ben

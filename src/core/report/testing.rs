@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use crate::api::record::{Maintenance, MaintenanceSpec, MaintenanceStatus};
+use crate::api::record::{DnsEvent, DnsRecord, Maintenance, MaintenanceSpec, MaintenanceStatus};
 
 /// A time of the night that all tests speak of.
 pub(super) fn at(time: &str) -> Timestamp {
@@ -33,4 +33,21 @@ pub(super) fn record(phase: &str, with: impl FnOnce(&mut MaintenanceStatus)) -> 
     with(&mut status);
     record.status = Some(status);
     record
+}
+
+/// The only DNS endpoint was away for some seconds.
+pub(super) fn dns_outage() -> DnsRecord {
+    let at = |second: u8| format!("2026-11-30T01:10:{second:02}Z");
+    let events = [(0, Some(1)), (10, Some(0)), (14, None), (20, Some(1))];
+    DnsRecord {
+        min_ready: Some(0),
+        last_ready: Some(1),
+        changes: 2,
+        zero_ready_seconds: 4,
+        unknown_seconds: 6,
+        unwatched_seconds: 5,
+        counted_until: Some(at(30)),
+        events: events.map(|(second, ready)| DnsEvent { at: at(second), ready }).to_vec(),
+        events_left_out: 0,
+    }
 }

@@ -140,6 +140,7 @@ fn run(input: &WindowInput<'_>, record: &Maintenance) -> ReportedRun {
         outcome: status.outcome,
         message: status.message,
         seconds: began(record).map_or(0, |began| until.duration_since(began).as_secs().max(0)),
+        dns: status.dns,
     }
 }
 
@@ -306,7 +307,8 @@ fn told(input: &WindowInput<'_>, message: &str, runs: &[ReportedRun], skipped: &
             format!(" (maint show {})", run.record)
         };
         let took = length(run.seconds);
-        lines.push(format!("{} {} {} in {took}: {}{help}", run.node, run.phase, run.outcome, run.message));
+        let outage = run.dns.as_ref().map(|dns| dns.outage_beside(&run.message)).unwrap_or_default();
+        lines.push(format!("{} {} {} in {took}: {}{outage}{help}", run.node, run.phase, run.outcome, run.message));
     }
     for skipped in skipped {
         let since = match skipped.blocked_since.parse::<Timestamp>() {

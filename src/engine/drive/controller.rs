@@ -12,6 +12,7 @@ use tokio::sync::{Mutex, Notify, mpsc};
 use tokio::task::JoinHandle;
 
 use super::aside::{Aside, Herald};
+use super::dns::Dns;
 use super::evictions::Evictions;
 use super::nudges::Nudges;
 use super::outbox::{Courier, Outbox};
@@ -174,6 +175,7 @@ where
                 herald: Herald::new(self.aside.clone()),
                 evictions: evictions.clone(),
                 pods: Pods::new(self.watches.clone(), record.spec.node_name.clone()),
+                dns: Dns::new(self.watches.clone(), self.settings.coredns.namespace.clone()),
                 nudges: Nudges::default(),
                 fresh: None,
                 awaits: None,

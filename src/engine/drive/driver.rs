@@ -15,6 +15,7 @@ use maint_core::planted::{self, Bug};
 use tokio::sync::{Mutex, Notify};
 
 use super::aside::Herald;
+use super::dns::Dns;
 use super::evictions::{Evictions, VALID, Wire};
 use super::fresh::Fresh;
 use super::nudges::{Look, Nudges};
@@ -86,6 +87,8 @@ pub struct Driver<O, F, R> {
     pub(super) evictions: Evictions,
     /// What a watch shows of the node's pods.
     pub(super) pods: Pods,
+    /// What was seen of DNS.
+    pub(super) dns: Dns,
     /// What a drain waits for.
     pub(super) nudges: Nudges,
     /// The last whole look of a drain whose gates agreed.
@@ -138,6 +141,7 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
         let lost = self.guard.child_token();
         let (ports, guard, clock) = (Arc::clone(&self.ports), self.guard.clone(), self.clock.clone());
         let (evictions, pods, nudges) = (self.evictions.clone(), self.pods.clone(), self.nudges.clone());
+        let dns = self.dns.clone();
         let at_a_time = self.settings.run.parallel_evictions;
         let wire =
             Wire { fenced: &ports.fenced, guard: &guard, clock: &clock, pods: &pods, at_a_time, nudges: &nudges };
@@ -147,6 +151,7 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
             end = self.drive() => end,
             never = evictions.send(&wire) => match never {},
             never = pods.keep(&clock, &nudges) => match never {},
+            never = dns.keep(&clock) => match never {},
         }
     }
 
@@ -253,6 +258,7 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
     async fn act(&self, record: &Maintenance, step: &Step) -> Option<Turn> {
         let drains = matches!(plan::phase_of(record), Phase::Cordoning | Phase::Draining | Phase::Acting);
         self.pods.want(drains);
+        self.dns.want(plan::phase_of(record).is_in_flight());
         if !drains {
             self.evictions.forget();
         }
@@ -291,6 +297,7 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
         let wanted = plan::wanted(record, &self.settings, self.awaits.as_ref());
         let wanted = Wanted { sources: wanted.sources, target: Some(wanted.node), every_pair: false };
         let facts = self.ports.observe.observe(&wanted).await;
+        self.dns.tally().looked(record, term, &facts, &self.settings, self.clock.now());
         let step = self.step(record, &facts, term);
         self.herald.looked(&facts, &step, &self.settings, self.clock.now());
         self.fresh = Fresh::of(facts, record, &step, &self.clock);
@@ -321,6 +328,7 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
 
     fn step(&mut self, record: &Maintenance, facts: &Facts, term: i64) -> Step {
         let answers = self.evictions.answers();
+        let dns = self.dns.tally().record();
         let mut step = plan::step(&StepInput {
             record,
             facts,
@@ -329,6 +337,7 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
             answers: &answers,
             seat: self.seat.as_ref(),
             watched: self.pods.is_watching(),
+            dns: dns.as_ref(),
             now: self.clock.now(),
         });
         self.outbox.mark(&mut step.status.outbox);

@@ -7,6 +7,7 @@
 
 mod aside;
 mod controller;
+mod dns;
 mod driver;
 mod evictions;
 mod fresh;

@@ -169,6 +169,7 @@ mod tests {
             allows,
             annotations: BTreeMap::new(),
             node: NodeState::default(),
+            slice: None,
         }
     }
 

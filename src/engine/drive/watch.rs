@@ -8,6 +8,7 @@ use futures_util::future::BoxFuture;
 use futures_util::{Stream, StreamExt as _, stream};
 use http_body_util::BodyExt;
 use kube::client::Body;
+use maint_core::facts::{EndpointSlice, Item, Source};
 use serde_json::Value;
 
 use crate::execute::RECORDS;
@@ -26,14 +27,14 @@ const BUDGETS: &str = "/apis/policy/v1/poddisruptionbudgets";
 /// The server ends the watch after this long; then it begins anew, which also finds dead connections.
 const SERVER_LIMIT: Duration = Duration::from_secs(40);
 /// Silence after which the connection counts as dead.
-const SILENCE_LIMIT: Duration = Duration::from_secs(45);
+pub(super) const SILENCE_LIMIT: Duration = Duration::from_secs(45);
 /// Wait before a watch that failed begins anew.
 const PAUSE: Duration = Duration::from_secs(5);
 /// A line longer than this is dropped: an event's name stands near its beginning anyway.
 const LINE_LIMIT: usize = 8 * 1024 * 1024;
 
 /// What a wake-up is told of an object that changed.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq)]
 pub struct Changed {
     /// `namespace/name`, or the name alone.
     pub name: String,
@@ -50,6 +51,8 @@ pub struct Changed {
     pub annotations: BTreeMap<String, String>,
     /// Of a Node: what a run waits for. Of anything else: nothing that says something.
     pub node: NodeState,
+    /// An EndpointSlice as a whole; none for anything else.
+    pub slice: Option<Box<Item<EndpointSlice>>>,
 }
 
 /// What of a Node is worth a look at once. The rest, such as taints and when it was last heard, is seen at the next look.
@@ -78,6 +81,8 @@ pub enum Watched {
     Budgets,
     /// All DaemonSets, kured's among them.
     DaemonSets,
+    /// The EndpointSlices of this namespace.
+    SlicesIn(String),
 }
 
 /// What changed, one by one: first what is there, then each change. It ends when the server ends it.
@@ -159,6 +164,9 @@ impl Watches for KubeWatches {
             Watched::PodsOn(node) => (format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{node}"), '&'),
             Watched::Budgets => (BUDGETS.to_owned(), '?'),
             Watched::DaemonSets => (DAEMON_SETS.to_owned(), '?'),
+            Watched::SlicesIn(namespace) => {
+                (format!("/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices"), '?')
+            }
         };
         let uri = format!("{path}{separator}watch=1&timeoutSeconds={}", limit.as_secs());
         let client = self.0.clone();
@@ -233,7 +241,9 @@ impl Changed {
             None => name.to_owned(),
         };
         let uid = metadata.get("uid").and_then(Value::as_str).unwrap_or_default().to_owned();
-        Some(Self { name, uid, gone, asked: (generation, deleting), allows, annotations, node: NodeState::of(object) })
+        let is_slice = object.get("kind").and_then(Value::as_str) == Some(EndpointSlice::SPEC.kind);
+        let (node, slice) = (NodeState::of(object), is_slice.then(|| Box::new(EndpointSlice::item(object))));
+        Some(Self { name, uid, gone, asked: (generation, deleting), allows, annotations, node, slice })
     }
 }
 

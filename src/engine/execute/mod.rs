@@ -5,6 +5,7 @@
 
 mod action_pod;
 mod call;
+mod canary_pod;
 mod error;
 mod eviction;
 mod kured_lock;
@@ -79,6 +80,15 @@ impl<C: Calls> KubeFenced<C> {
             Err(error) => tracing::info!(%method, path, category = error.category(), %error, "did not write"),
         }
         answer
+    }
+
+    async fn create_pod(&self, guard: &LeaseGuard, namespace: &str, pod: Value) -> Result<(), WriteError> {
+        let path = format!("/api/v1/namespaces/{namespace}/pods?fieldManager=maint");
+        match self.call(guard, Method::POST, &path, Form::Json, pod).await {
+            // It is there already: its name is the record's, so it is ours.
+            Ok(_) | Err(WriteError::Conflict(_)) => Ok(()),
+            Err(error) => Err(error),
+        }
     }
 
     async fn delete_pod(&self, guard: &LeaseGuard, namespace: &str, name: &str, uid: &str) -> Result<(), WriteError> {
@@ -157,12 +167,7 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             Act::Evict(_) => Err(WriteError::Invalid("evictions are sent one by one".to_owned())),
             Act::CreateActionPod { name, node, boot_id } => {
                 let pod = action_pod::manifest(&self.settings.action.pod, name, node, boot_id);
-                let path = format!("/api/v1/namespaces/{}/pods?fieldManager=maint", self.settings.action.pod.namespace);
-                match self.call(guard, Method::POST, &path, Form::Json, pod).await {
-                    // It is there already: its name is the record's, so it is ours.
-                    Ok(_) | Err(WriteError::Conflict(_)) => Ok(()),
-                    Err(error) => Err(error),
-                }
+                self.create_pod(guard, &self.settings.action.pod.namespace, pod).await
             }
             Act::DeleteActionPod { name, uid } => {
                 self.delete_pod(guard, &self.settings.action.pod.namespace, name, uid).await
@@ -171,16 +176,16 @@ impl<C: Calls> Fenced for KubeFenced<C> {
                 let settings = &self.settings.kured.sentinel;
                 let asked = sentinel_pod::Asked { name, node, path, mark, wanted_on: wanted_on.as_deref() };
                 let pod = sentinel_pod::manifest(settings, &asked);
-                let path = format!("/api/v1/namespaces/{}/pods?fieldManager=maint", settings.namespace);
-                match self.call(guard, Method::POST, &path, Form::Json, pod).await {
-                    // It is there already: its name is the record's, so it is ours.
-                    Ok(_) | Err(WriteError::Conflict(_)) => Ok(()),
-                    Err(error) => Err(error),
-                }
+                self.create_pod(guard, &settings.namespace, pod).await
             }
             Act::DeleteSentinelPod { name, uid } => {
                 self.delete_pod(guard, &self.settings.kured.sentinel.namespace, name, uid).await
             }
+            Act::CreateCanaryPod { name, node, mark } => {
+                let pod = canary_pod::manifest(&self.settings.canary, record, name, node, mark);
+                self.create_pod(guard, names::CANARY, pod).await
+            }
+            Act::DeleteCanaryPod { name, uid } => self.delete_pod(guard, names::CANARY, name, uid).await,
             Act::SetLock(set) => {
                 let path = kured_lock::path(set);
                 match self.call(guard, Method::PATCH, &path, Form::Patch, kured_lock::patch(set)).await {

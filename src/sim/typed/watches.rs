@@ -79,6 +79,7 @@ impl Opening {
             Watched::PodsOn(_) => ("", "v1", "pods"),
             Watched::Budgets => ("policy", "v1", "poddisruptionbudgets"),
             Watched::DaemonSets => ("apps", "v1", "daemonsets"),
+            Watched::SlicesIn(_) => ("discovery.k8s.io", "v1", "endpointslices"),
         }
     }
 
@@ -86,14 +87,14 @@ impl Opening {
         let (group, version, resource) = self.resource();
         let kind = inner.store.kinds().find(group, version, resource).cloned().ok_or(Refusal::UnknownPath)?;
         let fields = match &self.watched {
-            Watched::Records | Watched::DaemonSets | Watched::Budgets => String::new(),
+            Watched::Records | Watched::DaemonSets | Watched::Budgets | Watched::SlicesIn(_) => String::new(),
             Watched::PodsOn(node) => format!("spec.nodeName={node}"),
             Watched::ApiServers => "metadata.name=kubernetes".to_owned(),
             Watched::Node(name) => format!("metadata.name={name}"),
         };
         Ok(WatchRequest {
             kind,
-            namespace: String::new(),
+            namespace: if let Watched::SlicesIn(namespace) = &self.watched { namespace.clone() } else { String::new() },
             labels: Labels::default(),
             fields: Fields::parse(&fields, selectable(group, resource))?,
             from: None,

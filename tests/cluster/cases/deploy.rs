@@ -34,7 +34,7 @@ const RBAC: &str = "/apis/rbac.authorization.k8s.io/v1";
 const KURED: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets/kured";
 
 /// `kubectl apply --server-side -k FOLDER`, with the flags; every warning is a failure.
-async fn apply(cluster: &Cluster, folder: &str, flags: &[&str]) -> Result<()> {
+pub async fn apply(cluster: &Cluster, folder: &str, flags: &[&str]) -> Result<()> {
     let mut command = Command::new(cluster.kubectl());
     command
         .current_dir(env!("CARGO_MANIFEST_DIR"))
@@ -104,6 +104,8 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
         "maint-state, once it is there: the next leader of `kured::a_night_by_the_manifests`",
     ),
     ("create", "events", "maint", "about maint-state, when what is remembered of the whole cluster changes"),
+    ("create", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_tried_anew`"),
+    ("delete", "pods", "maint-canary", "the canary: `run::canary_holds_and_is_tried_anew`"),
     ("patch", "events", "", "an Event that is told again, such as a second hold of the same run"),
     (
         "patch",

@@ -16,6 +16,8 @@ mod plane;
 mod power;
 mod reboots;
 mod run;
+mod run_canary;
+mod run_dns;
 mod run_leaders;
 mod run_people;
 mod run_words;

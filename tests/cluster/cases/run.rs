@@ -29,6 +29,8 @@ pub fn cases() -> Vec<Case> {
     all.extend(super::run_people::cases());
     all.extend(super::run_leaders::cases());
     all.extend(super::run_words::cases());
+    all.extend(super::run_dns::cases());
+    all.extend(super::run_canary::cases());
     println!("figure cases.run {} cases", all.len());
     all
 }

@@ -132,6 +132,13 @@ impl Maint {
         Ok(maint)
     }
 
+    /// A Lease that nobody holds is taken at once; one that the first leader creates only after its whole duration.
+    pub async fn offer_lease(&self) -> Result<()> {
+        let lease = json!({ "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": { "name": "maint" },
+            "spec": { "holderIdentity": "", "leaseDurationSeconds": 1, "leaseTransitions": 0 } });
+        self.cluster.any_client().await?.ensure(LEASE.trim_end_matches("/maint"), &lease).await
+    }
+
     async fn objects(&mut self) -> Result<()> {
         let client = self.cluster.any_client().await?;
         for crd in maint_core::api::crds()? {
@@ -140,10 +147,7 @@ impl Maint {
         wait_served(&self.cluster).await?;
         let namespace = json!({ "apiVersion": "v1", "kind": "Namespace", "metadata": { "name": NAMESPACE } });
         client.ensure("/api/v1/namespaces", &namespace).await?;
-        // A Lease that nobody holds is taken at once; one that the first leader creates only after its whole duration.
-        let lease = json!({ "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": { "name": "maint" },
-            "spec": { "holderIdentity": "", "leaseDurationSeconds": 1, "leaseTransitions": 0 } });
-        client.ensure(LEASE.trim_end_matches("/maint"), &lease).await?;
+        self.offer_lease().await?;
         let mut subjects = Vec::new();
         for name in REPLICAS {
             let account = json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": { "name": name } });

@@ -73,6 +73,8 @@ pub enum Part {
     Base,
     /// `deploy/actions`: action `pod`.
     Actions,
+    /// `deploy/canary`
+    Canary,
     /// `deploy/kured`
     Kured,
 }
@@ -132,6 +134,7 @@ const SERVICE: &[Row] = &[
     (CLUSTER, all("", "pods"), &["watch"], "look at a pod right before its eviction; wake up when it is gone"),
     (CLUSTER, all("policy", "poddisruptionbudgets"), &["watch"], "wake up when a budget has room again"),
     (CLUSTER, all("apps", "daemonsets"), &["watch"], "wake up when kured takes its lock"),
+    (CLUSTER, all("discovery.k8s.io", "endpointslices"), &["watch"], "count ready DNS endpoints between two looks"),
     (CLUSTER, all(names::GROUP, "maintenances"), &["get", "watch"], "read a record again; wake up when one changes"),
     (CLUSTER, all("", "nodes"), &["patch"], "cordon, uncordon, owner and proof, each guarded by resourceVersion"),
     (CLUSTER, all("", "pods/eviction"), &["create"], "drain; pods are never deleted"),
@@ -172,6 +175,14 @@ const SERVICE_ACTIONS: &[Row] = &[(
     all("", "pods"),
     &["create", "delete"],
     "pods that act on a node; whoever may create pods here is root on every node",
+)];
+
+/// The canary's pod, which has no right itself.
+const SERVICE_CANARY: &[Row] = &[(
+    Place::Namespace(names::CANARY),
+    all("", "pods"),
+    &["create", "delete"],
+    "the canary; this namespace admits restricted pods only",
 )];
 
 /// kured's lock.
@@ -229,6 +240,7 @@ pub fn grants() -> Vec<Grant> {
     add(Account::Service, Part::Base, &reads);
     add(Account::Service, Part::Base, SERVICE);
     add(Account::Service, Part::Actions, SERVICE_ACTIONS);
+    add(Account::Service, Part::Canary, SERVICE_CANARY);
     add(Account::Service, Part::Kured, SERVICE_KURED);
     add(Account::Probe, Part::Base, PROBE);
     add(Account::Viewer, Part::Base, VIEWER);
@@ -283,7 +295,7 @@ mod tests {
                 Subject::Resource { group, resource, names } => {
                     assert!(!never.contains(&resource) && group != "*", "{grant:?}");
                     let deletes = grant.verbs.contains(&"delete");
-                    assert!(!deletes || grant.place == Place::Namespace(ACTIONS), "{grant:?}");
+                    assert!(!deletes || matches!(grant.place, Place::Namespace(ACTIONS | names::CANARY)), "{grant:?}");
                     let narrowed = !names.is_empty() && resource != "serviceaccounts/token";
                     let blind = grant.verbs.iter().any(|verb| matches!(*verb, "create" | "list" | "watch"));
                     assert!(!(narrowed && blind), "names do not narrow these verbs: {grant:?}");

@@ -59,6 +59,8 @@ impl Scene {
                     self.world.of(source).retain(|pod| pod["metadata"]["uid"] != json!(uid));
                 }
             }
+            Act::CreateCanaryPod { name, mark, .. } => self.create_canary(name, mark)?,
+            Act::DeleteCanaryPod { uid, .. } => self.delete_canary(uid),
             Act::SetLock(set) => {
                 Self::assert_lock_is_ours_to_change(set);
                 let found = self.world.of(SourceId::DaemonSets).iter_mut().find(|one| {

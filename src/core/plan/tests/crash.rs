@@ -22,7 +22,7 @@ fn ways(acts: usize) -> Vec<Crash> {
 #[test]
 fn every_crash_ends_the_same() {
     let mut points = 0;
-    for row in ROWS.iter().filter(|row| row.events.is_empty()).chain(ALONE) {
+    for row in ROWS.iter().filter(|row| row.events.is_empty()).chain(ALONE).chain(super::canary::PASSES) {
         let mut whole = Play::new((row.spec)());
         (row.setup)(&mut whole.scene);
         let mut before = Vec::new();

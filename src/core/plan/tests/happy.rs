@@ -11,11 +11,11 @@ const FINE: &str = "started:info finished:info";
 
 #[rustfmt::skip]
 pub(super) const ROWS: &[Row] = &[
-    Row { name: "drain, action pod", spec: reboot, setup: healthy, events: &[], end: "Succeeded Proven", acts: POD, node: "schedulable", messages: FINE, says: "worker2 is done: boot boot -> boot, matrix 9/9 -> 9/9, 2 pods moved, DNS never below 2" },
+    Row { name: "drain, action pod", spec: reboot, setup: healthy, events: &[], end: "Succeeded Proven", acts: POD, node: "schedulable", messages: FINE, says: "worker2 is done: boot boot -> boot, matrix 9/9 -> 9/9, 2 pods moved, DNS never seen below 2" },
     Row { name: "drain that takes a while", spec: reboot, setup: |scene| scene.cluster.pods = Pods::GoAfter(30), events: &[], end: "Succeeded Proven", acts: POD, node: "schedulable", messages: FINE, says: "2 pods moved" },
     Row { name: "drain, a program claims", spec: program, setup: healthy, events: &[], end: "Succeeded Proven", acts: OUTSIDE, node: "schedulable", messages: FINE, says: "worker2 is done" },
     Row { name: "drain, a person acts", spec: person, setup: healthy, events: &[], end: "Succeeded Proven", acts: OUTSIDE, node: "schedulable", messages: "started:info go:info finished:info", says: "GO: act on worker2 now, then: maint done worker2-1" },
-    Row { name: "cordon-only, action pod, no reboot", spec: restart, setup: no_reboot_needed, events: &[], end: "Succeeded Proven", acts: RESTART, node: "schedulable", messages: FINE, says: "worker2 is done: matrix 9/9 -> 9/9, DNS never below 2" },
+    Row { name: "cordon-only, action pod, no reboot", spec: restart, setup: no_reboot_needed, events: &[], end: "Succeeded Proven", acts: RESTART, node: "schedulable", messages: FINE, says: "worker2 is done: matrix 9/9 -> 9/9, DNS never seen below 2" },
     Row { name: "cordon-only, a program claims, no reboot", spec: program_restart, setup: no_reboot_needed, events: &[], end: "Succeeded Proven", acts: "add-finalizer cordon uncordon mark-proven remove-finalizer", node: "schedulable", messages: FINE, says: "worker2 is done" },
     Row { name: "power-off by a person", spec: || { let mut spec = person(); spec.scope = "power-off".into(); spec }, setup: healthy, events: &[], end: "Succeeded Proven", acts: OUTSIDE, node: "schedulable", messages: "started:info go:info finished:info", says: "boot boot -> boot" },
     Row { name: "a person chose more than the scope", spec: || { let mut spec = restart(); spec.strategy = Some("drain".into()); spec }, setup: no_reboot_needed, events: &[], end: "Succeeded Proven", acts: POD, node: "schedulable", messages: FINE, says: "2 pods moved" },

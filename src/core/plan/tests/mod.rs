@@ -3,7 +3,9 @@
 mod after_commit;
 mod api;
 mod before_commit;
+mod canary;
 mod crash;
+mod dns;
 mod grant;
 mod happy;
 mod kured;

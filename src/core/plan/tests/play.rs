@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use super::world::{Scene, TARGET, later};
 use crate::api::record::{Maintenance, MaintenanceSpec, MaintenanceStatus, Word};
 use crate::api::{Asked, Document, Phase, SourceId, names};
+use crate::dns::Tally;
 use crate::drain::Answers;
 use crate::facts::Facts;
 use crate::plan::{Act, FINALIZER, Step, StepInput, parse_time, phase_of, step};
@@ -36,6 +37,7 @@ pub(super) struct Play {
     pub statuses: Vec<(Maintenance, Facts, Timestamp)>,
     pub crash: Option<Crash>,
     quiet_since: Timestamp,
+    dns: Tally,
 }
 
 #[expect(clippy::unnecessary_wraps, reason = "it is put into optional fields only")]
@@ -72,6 +74,7 @@ impl Play {
             statuses: Vec::new(),
             crash: None,
             quiet_since,
+            dns: Tally::default(),
         }
     }
 
@@ -117,6 +120,7 @@ impl Play {
     }
 
     pub(super) fn decide(&self, record: &Maintenance, facts: &Facts, answers: &Answers) -> Step {
+        let dns = self.dns.record();
         let input = StepInput {
             record,
             facts,
@@ -125,6 +129,7 @@ impl Play {
             answers,
             seat: self.scene.seat.as_ref(),
             watched: false,
+            dns: dns.as_ref(),
             now: self.scene.now,
         };
         let decided = step(&input);
@@ -147,6 +152,7 @@ impl Play {
             return false;
         };
         let facts = self.scene.facts();
+        self.dns.looked(&record, self.scene.term, &facts, &self.scene.settings, self.scene.now);
         let answers = self.scene.answers.clone();
         let decided = self.decide(&record, &facts, &answers);
         self.check(&record, &facts, &decided);
@@ -185,6 +191,7 @@ impl Play {
 
     fn next_leader(&mut self) {
         self.scene.term += 1;
+        self.dns = Tally::default();
         self.scene.answers = Answers::default();
         self.scene.now = later(self.scene.now, 35);
     }
@@ -270,12 +277,16 @@ impl Play {
         for text in is.outbox.iter().map(|entry| &entry.text).chain([&is.message]).chain(&is.warnings) {
             assert!(!text.ends_with(['.', ':', ' ', ',']) && !text.contains("  ") && !text.contains("..."), "`{text}`");
         }
-        if !decided.acts.is_empty() {
+        // A spent canary is deleted beside whatever else a step does.
+        let own = |step: &Step| -> Vec<Act> {
+            step.acts.iter().filter(|act| !matches!(act, Act::DeleteCanaryPod { .. })).cloned().collect()
+        };
+        if !own(decided).is_empty() {
             // It stopped between the write and the act: the next look asks for the same.
             let mut next = record.clone();
             next.status = Some(decided.status.clone());
             let again = self.decide(&next, facts, &self.scene.answers);
-            assert_eq!(again.acts, decided.acts, "asked again after a crash between write and act, in {before}");
+            assert_eq!(own(&again), own(decided), "asked again after a crash between write and act, in {before}");
         }
     }
 
@@ -351,6 +362,7 @@ impl Play {
         }
         let pods = self.scene.world.of(SourceId::ActionPods).len();
         assert_eq!(pods, 0, "{row}: an action pod is left\n{}", self.told());
+        assert!(self.scene.world.of(SourceId::CanaryPods).is_empty(), "{row}: a canary is left\n{}", self.told());
         if self.scene.kured.is_some() {
             let lock = self.scene.lock_value();
             assert!(lock["maint"].is_null(), "{row}: our hold is left: {lock}\n{}", self.told());

@@ -2,6 +2,7 @@
 
 use proptest::prelude::*;
 
+use super::canary::{Fate, WELL};
 use super::kured::*;
 use super::play::Play;
 use super::table::*;
@@ -76,6 +77,7 @@ proptest! {
         slow in any::<bool>(),
         kured in any::<bool>(),
         stays_away in any::<bool>(),
+        canary in proptest::option::of(proptest::sample::select(vec![WELL, Fate::Counts("Failed", 0), Fate::NeverPulls])),
         events in proptest::collection::vec((0..25_usize, 0..EVENTS.len()), 0..9),
     ) {
         let mut play = Play::new(SPECS[which]());
@@ -84,6 +86,9 @@ proptest! {
         }
         if slow {
             play.scene.cluster.pods = super::world::Pods::GoAfter(15);
+        }
+        if let Some(fate) = canary {
+            super::canary::with(&mut play.scene, fate);
         }
         if stays_away {
             stays_down(&mut play.scene);

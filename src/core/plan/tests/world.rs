@@ -42,6 +42,7 @@ pub(super) struct Cluster {
     pub broken_pair: bool,
     /// What writes to nodes answer.
     pub writes_fail: bool,
+    pub canary: super::canary::Fate,
 }
 
 impl Default for Cluster {
@@ -54,6 +55,7 @@ impl Default for Cluster {
             unreadable: BTreeSet::new(),
             broken_pair: false,
             writes_fail: false,
+            canary: super::canary::WELL,
         }
     }
 }
@@ -160,6 +162,7 @@ impl Scene {
         let mut seen = Seen(self);
         let mut facts = Facts::default();
         facts.fill(&mut seen);
+        facts.canary_pods = seen.list(&crate::facts::CanaryPod::SPEC);
         let pods = |id| {
             if self.cluster.unreadable.contains(&id) {
                 return Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: self.now };

@@ -27,6 +27,11 @@ fn began(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenance {
     record
 }
 
+fn without_dns(mut record: Maintenance) -> Maintenance {
+    record.status.get_or_insert_default().dns = Some(crate::report::testing::dns_outage());
+    record
+}
+
 fn in_window(mut record: Maintenance) -> Maintenance {
     let status = record.status.get_or_insert_default();
     status.window = Some(WindowRecord { opening: span().opening, ends_at: span().ends_at });
@@ -93,6 +98,16 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
             verdict: WindowVerdict::Done,
             message: "nightly-2026-11-30: 1 node maintained and proven (worker2)",
             lines: &["- worker2 Succeeded Proven in 00:10:00: boot a -> b, matrix 9/9 -> 9/9"],
+        },
+        Row {
+            name: "an outage of DNS is told",
+            mode: "auto",
+            records: vec![without_dns(began("worker2", "01:10:00", "Succeeded", "Proven"))],
+            verdict: WindowVerdict::Done,
+            message: "nightly-2026-11-30: 1 node maintained and proven (worker2)",
+            lines: &[
+                "- worker2 Succeeded Proven in 00:10:00: boot a -> b, matrix 9/9 -> 9/9; NO DNS for 4 s (unknown for 6 s)",
+            ],
         },
         Row {
             name: "held first, then who waits",

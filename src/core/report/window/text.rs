@@ -7,9 +7,9 @@ use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Serialize;
 
 use super::super::paint::{Paint, tame};
-use super::super::story;
 use super::super::table::{length, table};
 use super::super::text::since;
+use super::super::{dns, story};
 use super::WindowVerdict;
 use crate::api::record::{MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus};
 use crate::api::{Status, names};
@@ -96,6 +96,8 @@ fn runs(text: &mut String, status: &MaintenanceReportStatus) {
         })
         .collect();
     section(text, "runs", &["NODE", "RESULT", "TOOK", "RECORD", "MESSAGE"], rows);
+    let rows = status.runs.iter().filter_map(|run| Some(vec![tame(&run.node), dns::figures(run.dns.as_ref()?)]));
+    section(text, "dns", &["NODE", "DURING ITS RUN"], rows.collect());
 }
 
 fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) {
@@ -156,6 +158,7 @@ mod tests {
                 outcome: "KubeletUnreachable".into(),
                 message: "worker1 -> worker2 is broken\u{1b}[31m".into(),
                 seconds: 900,
+                dns: Some(crate::report::testing::dns_outage()),
             }],
             skipped: vec![SkippedNode {
                 record: "worker3-1".into(),
@@ -181,6 +184,7 @@ mod tests {
         for part in ["worker1 -> worker2 is broken\\u{1b}[31m", "LonghornRebuilding", "00:15:00", "and 2 more"] {
             assert!(text.contains(part), "{part} in\n{text}");
         }
+        assert!(text.contains("worker2  NO DNS for 4 s (unknown for 6 s), 2 changes"), "{text}");
         assert!(!text.contains('\u{1b}'));
     }
 

@@ -102,6 +102,7 @@ impl Watches for Script {
                     allows: false,
                     annotations,
                     node: NodeState::default(),
+                    slice: None,
                 })
             }
         });

@@ -116,7 +116,7 @@ fn what_is_not_known_is_an_error() {
     unread.config_maps =
         Observation::Failed { kind: FailureKind::Forbidden, detail: "HTTP 403".to_owned(), at: Timestamp::UNIX_EPOCH };
     let slice_only = facts(&[node("w1", false, &["10.0.0.3"])], &[], &[slice("default", "kubernetes", &["10.0.0.9"])]);
-    let rows = [
+    let rows = vec![
         ("no nodes read", Facts::default(), FailureKind::Server, "nodes were not read"),
         ("only the slice", slice_only, FailureKind::Partial, "[control_plane] api_servers names none"),
         (

@@ -124,3 +124,23 @@ fn nobody_is_evicted_where_the_cordon_goes_while_the_plan_is_written() {
     assert!(night.story().contains("pods to evict"), "the drain was decided: {}", night.story());
     assert_eq!((night.end.outcome.as_str(), night.end.evicted.len()), ("CordonRemoved", 0), "{}", night.story());
 }
+
+#[test]
+fn a_gap_of_dns_that_no_look_can_see_is_in_the_last_message() {
+    async fn script(stage: &Stage) {
+        Person::new(stage, "person").asks("reboot", "pod", false).await;
+        stage.until_phase(&["Settling"]).await;
+        stage.with(|_, inner, _| {
+            let key = ObjectKey::new("discovery.k8s.io", "endpointslices", "kube-system", "kube-dns-sim");
+            let mut endpoints = Value::Null;
+            assert!(inner.store.edit(&key, |slice| endpoints = slice["endpoints"].take()));
+            assert!(inner.store.edit(&key, |slice| slice["endpoints"] = endpoints));
+        });
+    }
+    let scenario = Scenario { script: |stage| Box::pin(script(stage)), ..scenario::WELL };
+    for shell in [Shell::Typed, Shell::Api] {
+        let night = night_in(shell, &scenario, &Plan { seed: 1, ..Plan::default() });
+        let (_, last) = night.history.mail.last().expect("a message");
+        assert!(last.starts_with("n1 is done") && last.contains("NO DNS for 1 s"), "{last}");
+    }
+}

@@ -1,0 +1,10 @@
+# Whoever may create pods in here can use every Secret and account in here. Nothing else belongs in here.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: maint-canary
+  labels:
+    app.kubernetes.io/part-of: maint
+    pod-security.kubernetes.io/enforce: restricted
+    pod-security.kubernetes.io/audit: restricted
+    pod-security.kubernetes.io/warn: restricted

@@ -1,0 +1,53 @@
+//! The pods of the canary: how far each is, and its last words.
+
+use super::source::{Namespaces, Source, SourceSpec};
+use super::{Fields, Malformed, Metadata, Pod};
+use crate::api::{SourceId, names};
+
+/// A pod in the canary's namespace.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct CanaryPod {
+    /// Name, uid, annotations, deletion.
+    pub metadata: Metadata,
+    /// `status.phase`
+    pub phase: String,
+    /// The termination message of its container; empty before its end.
+    pub output: String,
+    /// Reasons and messages of the pod and of its container, as far as there are any: why it waits or ended.
+    pub why: Vec<String>,
+}
+
+impl Source for CanaryPod {
+    const SPEC: SourceSpec = SourceSpec {
+        id: SourceId::CanaryPods,
+        namespaces: Namespaces::These(&[names::CANARY]),
+        label_selector: None,
+        ..Pod::SPEC
+    };
+
+    fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let status = root.object("status")?;
+        let (mut waiting, mut terminated) = (None, None);
+        for container in status.objects("containerStatuses")? {
+            // Admission may have put others beside it.
+            if container.str("name")? == names::CANARY
+                && let Some(state) = container.optional_object("state")?
+            {
+                (waiting, terminated) = (state.optional_object("waiting")?, state.optional_object("terminated")?);
+            }
+        }
+        let mut why = Vec::new();
+        for part in std::iter::once(&status).chain(&waiting).chain(&terminated) {
+            for key in ["reason", "message"] {
+                why.extend(part.optional_str(key)?.map(str::to_owned));
+            }
+        }
+        let output = terminated.map_or(Ok(None), |terminated| terminated.optional_str("message"))?;
+        Ok(Self {
+            metadata: Metadata::of(root)?,
+            phase: status.optional_str("phase")?.unwrap_or_default().to_owned(),
+            output: output.unwrap_or_default().to_owned(),
+            why,
+        })
+    }
+}

@@ -1,0 +1,65 @@
+//! What one look shows of DNS, in a form on which later changes of slices can be counted without another look.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use super::{Found, Place, distinct, found_endpoints, place_on, ready_dns_endpoints, services, slices};
+use crate::api::names::LABEL_SERVICE_NAME;
+use crate::api::{GateId, Moment, SourceId, Strategy, Trigger};
+use crate::config::{Scope, Settings};
+use crate::facts::{EndpointSlice, Facts};
+use crate::gates::listing::built_in;
+use crate::gates::{Draft, GateInput};
+
+/// Who answers DNS, by one look.
+#[derive(Debug, Clone)]
+pub(crate) struct DnsSight {
+    /// The slices of the DNS Services.
+    pub slices: Vec<EndpointSlice>,
+    /// Names of those Services; none where pods are counted instead.
+    services: BTreeSet<String>,
+    /// Nodes that are down while an endpoint on them still says ready.
+    down: BTreeSet<String>,
+    /// Endpoints that counted.
+    ready: usize,
+}
+
+impl DnsSight {
+    /// None where the number cannot be told for certain.
+    pub(crate) fn of(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Self> {
+        // The count depends on no node and no scope.
+        let (strategy, moment, trigger) = (Strategy::CordonOnly, Moment::Settle, Trigger::Manual);
+        let scope = &Scope { name: String::new(), strategy, reboots: false };
+        let input = &GateInput { facts, settings, target: "", scope, strategy, moment, trigger, run: None, now };
+        let ready = ready_dns_endpoints(input)?;
+        let draft = &mut Draft::new(GateId::CorednsReplicas, input);
+        let services = services(draft, input)?;
+        let slices = slices(draft, input, &services)?.items;
+        let nodes = built_in(draft, SourceId::Nodes, &facts.nodes)?;
+        let leases = built_in(draft, SourceId::Leases, &facts.leases)?;
+        let serving = slices.iter().flat_map(|slice| found_endpoints(slice)).filter(|found| found.fault.is_none());
+        let is_down = |node: &&str| !matches!(place_on(input, node, &nodes, &leases), Place::On(_));
+        Some(Self {
+            down: serving.filter_map(|found| found.node).filter(is_down).map(str::to_owned).collect(),
+            services: services.items.iter().map(|service| service.metadata.name.clone()).collect(),
+            slices: slices.into_iter().cloned().collect(),
+            ready,
+        })
+    }
+
+    /// Whether a slice is one of the DNS Services.
+    pub(crate) fn covers(&self, slice: &EndpointSlice) -> bool {
+        slice.metadata.labels.get(LABEL_SERVICE_NAME).is_some_and(|name| self.services.contains(name))
+    }
+
+    /// How many endpoints count if the slices are these, and the nodes as they were.
+    pub(crate) fn ready_with<'a>(&self, slices: impl Iterator<Item = &'a EndpointSlice>) -> usize {
+        if self.services.is_empty() {
+            return self.ready;
+        }
+        let found: Vec<Found<'_>> = slices.filter(|slice| self.covers(slice)).flat_map(found_endpoints).collect();
+        let serves = |one: &&Found<'_>| one.fault.is_none() && one.node.is_some_and(|node| !self.down.contains(node));
+        distinct(&found).iter().filter(|same| same.iter().all(serves)).count()
+    }
+}

@@ -1,0 +1,172 @@
+//! The canary: the last proof of Verifying, by a short pod on the node (`runbooks/decisions/0023-dns-figures-and-canary.md`).
+//!
+//! An attempt is written before its pod is created, and its end before its pod is deleted. The pod has one name for the
+//! whole run and says which attempt it is; whatever has that name and is not the attempt at work is deleted.
+
+use super::back_out::LATE_CREATE_SECONDS;
+use super::run::{Run, SOON_SECONDS};
+use super::time::{after, parse_time, stamp};
+use super::{Act, phase_of};
+use crate::api::record::{CanaryRecord, CanaryResult};
+use crate::api::{Phase, Reason, names};
+use crate::facts::{CanaryPod, Item, Node, Source};
+
+/// The reasons for which the canary holds a run.
+pub const CANARY_REASONS: &[Reason] = &[Reason::CanaryFailed, Reason::CanaryTimedOut];
+/// Characters that are kept of a sentence with the words of a pod or its kubelet in it.
+const MAX_MESSAGE: usize = 400;
+
+/// What is known of the pod of that name.
+#[derive(Clone, Copy)]
+enum Found<'a> {
+    Unreadable,
+    Missing,
+    /// That of the latest attempt.
+    Latest(&'a CanaryPod),
+    Earlier(&'a CanaryPod),
+}
+
+fn pod_name(run: &Run<'_>) -> String {
+    format!("maint-{}", run.name())
+}
+
+fn mark(run: &Run<'_>) -> String {
+    format!("{}/{}", run.uid(), run.status.canary.as_ref().map_or(0, |canary| canary.attempt))
+}
+
+fn find<'a>(run: &Run<'a>) -> Found<'a> {
+    let Some(pods) = run.current(&run.input.facts.canary_pods, CanaryPod::SPEC.max_age_seconds) else {
+        return Found::Unreadable;
+    };
+    let name = pod_name(run);
+    let found = pods.iter().find_map(|item| match item {
+        Item::Good(pod) if pod.metadata.name == name => {
+            let latest = pod.metadata.annotations.get(names::ANNOTATION_CANARY) == Some(&mark(run));
+            Some(if latest { Found::Latest(pod) } else { Found::Earlier(pod) })
+        }
+        Item::Malformed(bad) if bad.object.ends_with(&format!("/{name}")) => Some(Found::Unreadable),
+        _ => None,
+    });
+    found.unwrap_or(Found::Missing)
+}
+
+/// The attempt that still speaks for the node.
+fn standing<'r>(run: &'r Run<'_>, node: &Node) -> Option<&'r CanaryRecord> {
+    let called_off = |canary: &CanaryRecord| canary.ended_at.is_some() && canary.reason.is_empty();
+    run.status.canary.as_ref().filter(|canary| canary.boot_id == node.boot_id && !canary.resumed && !called_off(canary))
+}
+
+/// Verifying, and all else is green: true where the run may go on. Else the canary is at work, or holds the run.
+pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
+    let enabled = run.input.settings.canary.enabled;
+    match standing(run, node).cloned() {
+        None if !enabled => return true,
+        None => begin(run, node),
+        Some(canary) if canary.ended_at.is_none() => {}
+        Some(canary) if canary.reason == Reason::Passed.as_str() => return true,
+        Some(canary) => {
+            run.hold(&canary.reason, "critical", canary.message);
+            return false;
+        }
+    }
+    run.status.message = format!("all gates are green; waits for the canary, pod {}/{}", names::CANARY, pod_name(run));
+    if enabled && matches!(find(run), Found::Missing) {
+        run.act(Act::CreateCanaryPod { name: pod_name(run), node: run.node_name().to_owned(), mark: mark(run) });
+    }
+    run.look_again_in(SOON_SECONDS);
+    false
+}
+
+fn begin(run: &mut Run<'_>, node: &Node) {
+    let attempt = run.status.canary.as_ref().map_or(0, |canary| canary.attempt).saturating_add(1);
+    let deadline = stamp(after(run.input.now, run.input.settings.canary.timeout_seconds));
+    let (boot_id, message) = (node.boot_id.clone(), format!("canary started, with time until {deadline}"));
+    run.note(&message);
+    run.status.canary = Some(CanaryRecord { attempt, boot_id, deadline, message, ..CanaryRecord::default() });
+}
+
+/// Ends the attempt at work if its pod has ended, its time is over, or nobody waits for it any more.
+pub(super) fn judge(run: &mut Run<'_>) {
+    let Some(canary) = run.status.canary.clone().filter(|canary| canary.ended_at.is_none()) else { return };
+    let late = parse_time(Some(&canary.deadline)).is_none_or(|deadline| run.input.now >= deadline);
+    let (reason, message, result) = match find(run) {
+        Found::Latest(pod) if matches!(pod.phase.as_str(), "Succeeded" | "Failed") => {
+            let result = serde_json::from_str::<CanaryResult>(&pod.output).ok();
+            let said = result.as_ref().map_or_else(|| format!("no result, {}", state(pod)), ToString::to_string);
+            let max_lost = run.input.settings.canary.max_lost;
+            if pod.phase == "Succeeded" && result.as_ref().is_some_and(|result| result.passes(max_lost)) {
+                (Reason::Passed.as_str(), format!("canary passed: {said}"), result)
+            } else {
+                (Reason::CanaryFailed.as_str(), format!("canary failed: {said}"), result)
+            }
+        }
+        _ if phase_of(run.input.record) != Phase::Verifying => ("", "canary called off".to_owned(), None),
+        found if late => {
+            (Reason::CanaryTimedOut.as_str(), format!("canary did not end in time: {}", stuck(found)), None)
+        }
+        _ => return,
+    };
+    let message: String = message.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(MAX_MESSAGE).collect();
+    run.note(&message);
+    let ended_at = Some(stamp(run.input.now));
+    run.status.canary = Some(CanaryRecord { ended_at, reason: reason.to_owned(), message, result, ..canary });
+}
+
+fn state(pod: &CanaryPod) -> String {
+    let why = if pod.why.is_empty() { String::new() } else { format!(" ({})", pod.why.join(": ").trim()) };
+    format!("its pod is {}{why}", pod.phase)
+}
+
+fn stuck(found: Found<'_>) -> String {
+    match found {
+        Found::Latest(pod) => state(pod),
+        Found::Earlier(pod) => format!("pod {} of an earlier attempt does not go", pod.metadata.full_name()),
+        Found::Unreadable => format!("the pods of namespace {} could not be read", names::CANARY),
+        Found::Missing => {
+            "its pod could not be created; is deploy/canary applied? maint's log has the answer".to_owned()
+        }
+    }
+}
+
+/// Whether the run is held for its canary, which green gates do not heal.
+pub(super) fn holds(run: &Run<'_>, node: &Node) -> bool {
+    standing(run, node).is_some_and(|canary| canary.ended_at.is_some() && canary.reason == run.status.outcome)
+}
+
+/// `maint resume`: what failed is tried anew.
+pub(super) fn resume(run: &mut Run<'_>) {
+    if let Some(canary) = &mut run.status.canary {
+        canary.resumed = canary.ended_at.is_some() && canary.reason != Reason::Passed.as_str();
+    }
+}
+
+/// Deletes a pod that has nothing more to tell; false while there is one, or may be.
+fn delete(run: &mut Run<'_>) -> bool {
+    let at_work = run.status.canary.as_ref().is_some_and(|canary| canary.ended_at.is_none());
+    match find(run) {
+        Found::Unreadable => false,
+        Found::Latest(_) if at_work => false,
+        Found::Latest(pod) | Found::Earlier(pod) if pod.metadata.deletion_timestamp.is_none() => {
+            run.act(Act::DeleteCanaryPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
+            false
+        }
+        _ => true,
+    }
+}
+
+/// The last act of a step in flight, so that a deletion that fails holds nothing else up.
+pub(super) fn clean_up(run: &mut Run<'_>) {
+    let phase = phase_of(run.input.record);
+    // A step that enters a phase does nothing else.
+    if run.status.canary.is_some() && phase.is_in_flight() && run.status.phase == phase.as_str() && run.halt().is_free()
+    {
+        delete(run);
+    }
+}
+
+/// A record that is over: true once no pod is left, and none can come of a request that was still on its way.
+pub(super) fn is_gone(run: &mut Run<'_>) -> bool {
+    let Some(canary) = &run.status.canary else { return true };
+    let ended = parse_time(canary.ended_at.as_ref()).filter(|_| canary.result.is_none());
+    delete(run) && ended.is_none_or(|ended| run.input.now >= after(ended, LATE_CREATE_SECONDS))
+}

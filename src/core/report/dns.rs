@@ -1,0 +1,28 @@
+//! DNS over a run, as lines of its story and of a window's report.
+
+use super::paint::tame;
+use crate::api::record::{DnsEvent, DnsRecord};
+
+/// All figures in one line.
+pub(super) fn figures(dns: &DnsRecord) -> String {
+    let unwatched = match dns.unwatched_seconds {
+        0 => String::new(),
+        seconds => format!("; not watched for {seconds} s, in which a short gap may have been missed"),
+    };
+    format!("{dns}, {} change{}{unwatched}", dns.changes, if dns.changes == 1 { "" } else { "s" })
+}
+
+/// The figures, then the events.
+pub(super) fn rows(dns: &DnsRecord) -> Vec<Vec<String>> {
+    let event = |event: &DnsEvent| match event.ready {
+        None => format!("{}  unknown", event.at),
+        Some(0) => format!("{}  NONE ready", event.at),
+        Some(ready) => format!("{}  {ready} ready", event.at),
+    };
+    let mut lines: Vec<String> = dns.events.iter().map(event).collect();
+    if dns.events_left_out > 0 {
+        lines.insert(DnsRecord::EVENTS_AT_EACH_END.min(lines.len()), format!("and {} more", dns.events_left_out));
+    }
+    lines.extend(dns.counted_until.iter().map(|until| format!("{until}  counted until here")));
+    std::iter::once(figures(dns)).chain(lines).map(|line| vec![tame(&line)]).collect()
+}

@@ -1,0 +1,168 @@
+//! The canary's program: asks one DNS server for one name many times, over UDP and TCP, and counts what is lost.
+//!
+//! Nothing is repeated, cached or tried elsewhere: that is how resolvers hide losses. Each query has a socket of its own,
+//! so that a Service spreads them over its endpoints.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::time::Duration;
+
+use futures_util::{StreamExt as _, stream};
+use maint_core::api::record::{CanaryResult, QueryCounts};
+use simple_dns::{CLASS, Name, Packet, PacketFlag, Question, RCODE, TYPE, header_buffer};
+use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
+use tokio::net::{TcpStream, UdpSocket};
+
+use crate::runtime::Clock;
+
+/// Queries on their way at a time, of each protocol.
+const IN_FLIGHT: usize = 10;
+/// Bytes that are read of a datagram; without EDNS an answer has 512 at most.
+const DATAGRAM: usize = 4096;
+
+/// What became of a query that was not answered with an address, in a word.
+struct Loss(&'static str);
+
+const MALFORMED: Loss = Loss("malformed");
+const WRONG_ID: Loss = Loss("wrong-id");
+
+impl From<io::Error> for Loss {
+    fn from(error: io::Error) -> Self {
+        Self(match error.kind() {
+            io::ErrorKind::ConnectionRefused => "connection-refused",
+            io::ErrorKind::HostUnreachable | io::ErrorKind::NetworkUnreachable => "unreachable",
+            io::ErrorKind::UnexpectedEof | io::ErrorKind::ConnectionReset => "closed",
+            _ => "socket-error",
+        })
+    }
+}
+
+/// What was to be asked for is no DNS name.
+#[derive(Debug, thiserror::Error)]
+#[error("`{0}` is no DNS name")]
+pub struct BadName(String);
+
+#[derive(Clone, Copy)]
+enum Protocol {
+    Udp,
+    Tcp,
+}
+
+/// One question to one server.
+pub struct Canary<'a> {
+    server: SocketAddr,
+    question: Question<'a>,
+    limit: Duration,
+    clock: Clock,
+}
+
+/// The server that the text of a `resolv.conf` names first: in a pod the DNS Service, or the node's cache.
+#[must_use]
+pub fn first_nameserver(resolv_conf: &str) -> Option<SocketAddr> {
+    let named = resolv_conf.lines().find_map(|line| line.strip_prefix("nameserver")?.split_whitespace().next())?;
+    Some(SocketAddr::new(named.parse().ok()?, 53))
+}
+
+impl<'a> Canary<'a> {
+    /// Asks for the address of `name` in the family of the server's own, and waits `limit` for each answer.
+    pub fn new(server: SocketAddr, name: &'a str, limit: Duration, clock: Clock) -> Result<Self, BadName> {
+        let name = Name::new(name).map_err(|_| BadName(name.to_owned()))?;
+        let kind = if server.is_ipv4() { TYPE::A } else { TYPE::AAAA };
+        Ok(Self { server, question: Question::new(name, kind.into(), CLASS::IN.into(), false), limit, clock })
+    }
+
+    /// Asks so many times over each protocol.
+    pub async fn run(&self, queries: u16) -> CanaryResult {
+        let (udp, tcp) = tokio::join!(self.count(Protocol::Udp, queries), self.count(Protocol::Tcp, queries));
+        CanaryResult { server: self.server.to_string(), udp, tcp }
+    }
+
+    async fn count(&self, protocol: Protocol, queries: u16) -> QueryCounts {
+        let mut counts = QueryCounts { asked: queries.into(), ..QueryCounts::default() };
+        let mut ends = stream::iter(1..=queries).map(|id| self.ask(protocol, id)).buffer_unordered(IN_FLIGHT);
+        while let Some(end) = ends.next().await {
+            match end {
+                Ok(()) => counts.answered += 1,
+                Err(Loss(how)) => *counts.lost.entry(how.to_owned()).or_default() += 1,
+            }
+        }
+        counts
+    }
+
+    async fn ask(&self, protocol: Protocol, id: u16) -> Result<(), Loss> {
+        let mut query = Packet::new_query(id);
+        query.set_flags(PacketFlag::RECURSION_DESIRED);
+        query.questions.push(self.question.clone());
+        let query = query.build_bytes_vec().map_err(|_| MALFORMED)?;
+        let mut if_late = Loss("timeout");
+        let answer = match protocol {
+            Protocol::Udp => self.clock.timeout(self.limit, self.over_udp(&query, &mut if_late)).await,
+            Protocol::Tcp => self.clock.timeout(self.limit, self.over_tcp(&query)).await,
+        };
+        self.judge(id, &answer.map_err(|_| if_late)??)
+    }
+
+    async fn over_udp(&self, query: &[u8], if_late: &mut Loss) -> Result<Vec<u8>, Loss> {
+        let any: IpAddr =
+            if self.server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
+        let socket = UdpSocket::bind((any, 0)).await?;
+        socket.connect(self.server).await?;
+        socket.send(query).await?;
+        loop {
+            let mut answer = vec![0; DATAGRAM];
+            let length = socket.recv(&mut answer).await?;
+            answer.truncate(length);
+            // The id comes first. Another one may be a late answer to whoever had this port before: ours can still come.
+            if answer.get(..2) == query.get(..2) {
+                return Ok(answer);
+            }
+            *if_late = WRONG_ID;
+        }
+    }
+
+    async fn over_tcp(&self, query: &[u8]) -> Result<Vec<u8>, Loss> {
+        let length = u16::try_from(query.len()).map_err(|_| MALFORMED)?;
+        let mut stream = TcpStream::connect(self.server).await?;
+        stream.write_all(&[&length.to_be_bytes(), query].concat()).await?;
+        let mut answer = vec![0; stream.read_u16().await?.into()];
+        stream.read_exact(&mut answer).await?;
+        Ok(answer)
+    }
+
+    fn judge(&self, id: u16, answer: &[u8]) -> Result<(), Loss> {
+        // Asked of the header alone, since the rest may be cut anywhere. One address always fits.
+        let header = answer.first_chunk::<12>().ok_or(MALFORMED)?;
+        if header_buffer::has_flags(header, PacketFlag::TRUNCATION).unwrap_or(false) {
+            return Err(Loss("truncated"));
+        }
+        let answer = Packet::parse(answer).map_err(|_| MALFORMED)?;
+        let has_address = answer.answers.iter().any(|record| self.question.qtype == record.rdata.type_code().into());
+        Err(match answer.rcode() {
+            _ if answer.id() != id => WRONG_ID,
+            _ if !answer.has_flags(PacketFlag::RESPONSE) => MALFORMED,
+            RCODE::NoError if has_address => return Ok(()),
+            RCODE::NoError => Loss("no-address"),
+            RCODE::ServerFailure => Loss("SERVFAIL"),
+            RCODE::NameError => Loss("NXDOMAIN"),
+            RCODE::Refused => Loss("REFUSED"),
+            _ => Loss("other-rcode"),
+        })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn the_first_nameserver_is_asked_and_no_other() {
+        for (text, wanted) in [
+            ("search svc.cluster.local\nnameserver 10.43.0.10\nnameserver 10.0.0.1\n", Some("10.43.0.10:53")),
+            ("# nameserver 10.0.0.1\nnameserver\tfd00::a # ours", Some("[fd00::a]:53")),
+            ("nameserver rubbish\nnameserver 10.0.0.1", None),
+            ("options ndots:5", None),
+        ] {
+            assert_eq!(first_nameserver(text).map(|server| server.to_string()).as_deref(), wanted, "{text}");
+        }
+    }
+}

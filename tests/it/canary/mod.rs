@@ -1,0 +1,73 @@
+//! `maint canary` against DNS on loopback, and its settings.
+
+mod server;
+
+use futures_util::future::join_all;
+use serde_json::{Value, json};
+
+use crate::support::{Run, folder, maint};
+use server::{RIGHT, Reply, SERVFAIL, Server, flipped};
+
+const SILENT: Reply = |_| Vec::new();
+const WRONG_ID: Reply = |answer| vec![flipped(answer, 0, 0x40)];
+const FEW: &str = "--queries 10";
+
+/// Name, UDP, TCP, flags, exit code, what is said.
+#[rustfmt::skip]
+const ROWS: &[(&str, Reply, Reply, &str, i32, &str)] = &[
+    ("whole", RIGHT, RIGHT, "", 0, "UDP 200/200 and TCP 200/200"),
+    ("as many lost as may be", one_lost_in::<100>, RIGHT, "", 0, "UDP 198/200 (2 timeout) and TCP 200/200"),
+    ("one more", one_lost_in::<66>, RIGHT, "", 3, "UDP 197/200 (3 timeout) and TCP 200/200"),
+    ("only TCP is silent", RIGHT, SILENT, FEW, 3, "UDP 10/10 and TCP 0/10 (10 timeout)"),
+    ("silence never passes", SILENT, SILENT, "--queries 2", 3, "UDP 0/2 (2 timeout) and TCP 0/2 (2 timeout)"),
+    ("truncated", |answer| vec![flipped(answer[..20].to_vec(), 2, 2)], RIGHT, FEW, 3, "UDP 0/10 (10 truncated) and TCP 10/10"),
+    ("cut without saying so", |answer| vec![answer[..answer.len() - 2].to_vec()], |_| vec![vec![0]], FEW, 3, "UDP 0/10 (10 malformed) and TCP 0/10 (10 malformed)"),
+    ("wrong id", WRONG_ID, WRONG_ID, FEW, 3, "UDP 0/10 (10 wrong-id) and TCP 0/10 (10 wrong-id)"),
+    ("a stray answer first", |answer| [WRONG_ID(answer.clone()), RIGHT(answer)].concat(), RIGHT, FEW, 0, "UDP 10/10 and TCP 10/10"),
+    ("SERVFAIL", SERVFAIL, SERVFAIL, FEW, 3, "UDP 0/10 (10 SERVFAIL) and TCP 0/10 (10 SERVFAIL)"),
+    ("no record, no response", |answer| vec![flipped(answer, 7, 1)], |answer| vec![flipped(answer, 2, 0x80)], FEW, 3, "UDP 0/10 (10 no-address) and TCP 0/10 (10 malformed)"),
+    ("another domain", RIGHT, RIGHT, "--queries 5 --name a.example", 3, "UDP 0/5 (5 NXDOMAIN) and TCP 0/5 (5 NXDOMAIN)"),
+];
+
+/// By the query's id, which counts from 1.
+fn one_lost_in<const N: u8>(answer: Vec<u8>) -> Vec<Vec<u8>> {
+    if answer[1].is_multiple_of(N) { Vec::new() } else { vec![answer] }
+}
+
+async fn ask(udp: Reply, tcp: Reply, flags: &str) -> Run {
+    let server = Server::bind().await.expect("a port");
+    let line = format!("canary --server {} {flags}", server.address);
+    let program = tokio::task::spawn_blocking(move || maint(&line.split_whitespace().collect::<Vec<_>>()));
+    server.serve(udp, tcp, program).await.expect("served").expect("it ran")
+}
+
+#[tokio::test]
+async fn every_loss_is_counted_and_named() {
+    let runs = join_all(ROWS.iter().map(|(_, udp, tcp, flags, ..)| ask(*udp, *tcp, flags))).await;
+    for ((name, .., code, said), run) in ROWS.iter().zip(runs) {
+        assert!(run.code == *code && run.stdout.ends_with(&format!("answered {said}\n")), "{name}: {run}");
+    }
+    println!("figure canary.loopback_cases {} cases", ROWS.len());
+}
+
+#[test]
+fn the_result_is_written_also_where_nobody_listens() {
+    let (_kept, path) = folder(&[]);
+    let file = format!("{path}/result");
+    let run = maint(&["canary", "--server", "127.0.0.1:1", "--queries", "5", "--result-file", &file, "-o", "json"]);
+    let written: Value = serde_json::from_slice(&std::fs::read(file).expect("a result")).expect("JSON");
+    let printed: Value = serde_json::from_str(&run.stdout).expect("JSON");
+    assert_eq!((run.code, &printed["passed"], &printed["result"]), (3, &json!(false), &written), "{run}");
+    assert_eq!(written["tcp"], json!({"asked": 5, "answered": 0, "lost": {"connection-refused": 5}}));
+    assert_eq!(written["udp"]["answered"], 0);
+}
+
+#[test]
+fn settings_with_which_it_could_prove_nothing_are_refused() {
+    let text = "[canary]\nenabled = true\nname = \"a b\"\nqueries = 0\ntimeout_seconds = 0\n";
+    let (_kept, path) = folder(&[("maint.toml", text)]);
+    let run = maint(&["config", "check", &format!("{path}/maint.toml")]);
+    for said in ["`image` is empty", "is no DNS name", "1 to 1000", "below `queries`", "1 to 3600"] {
+        assert!(run.code != 0 && run.to_string().contains(said), "{said}: {run}");
+    }
+}
