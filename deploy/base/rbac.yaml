@@ -78,7 +78,7 @@ rules:
   - apiGroups: [apps]
     resources: [daemonsets]
     verbs: [watch]
-  # count ready DNS endpoints between two looks
+  # count ready DNS endpoints between two looks; see an API server leave
   - apiGroups: [discovery.k8s.io]
     resources: [endpointslices]
     verbs: [watch]
@@ -141,11 +141,6 @@ metadata:
   labels:
     app.kubernetes.io/part-of: maint
 rules:
-  # wake up when an API server leaves or comes back
-  - apiGroups: [discovery.k8s.io]
-    resources: [endpointslices]
-    resourceNames: [kubernetes]
-    verbs: [watch]
   # Events about nodes and records, which have no namespace of their own
   - apiGroups: [events.k8s.io]
     resources: [events]

@@ -9,6 +9,8 @@ use maint_engine::observe::LiveObserver;
 use maint_engine::ports::{Observe, Wanted};
 use maint_engine::runtime::Clock;
 
+use super::terminal;
+
 /// A connected cluster, and the clock that its ages are counted to.
 pub struct Live {
     observer: LiveObserver,
@@ -31,7 +33,7 @@ impl Live {
 
     /// Reads what is wanted. What could not be read is failed in the facts, never an error.
     pub async fn facts(&self, wanted: &Wanted) -> Facts {
-        self.observer.observe(wanted).await
+        patiently(&self.observer, &self.clock, wanted).await
     }
 
     /// The present time.
@@ -51,6 +53,17 @@ impl Live {
     pub fn source(&self) -> String {
         self.observer.source()
     }
+}
+
+/// Reads. Where the probe has to wait before it first asks, this waits with it, and says so.
+pub async fn patiently(observer: &LiveObserver, clock: &Clock, wanted: &Wanted) -> Facts {
+    let facts = Box::pin(observer.observe(wanted)).await;
+    let Some(left) = observer.first_probe_in() else { return facts };
+    let seconds = left.as_secs() + 1;
+    // The answer is wanted also where nobody listens to the talk.
+    let _ = terminal::talk(&format!("probe pod-log waits {seconds} s, until no old connection can answer\n"));
+    clock.sleep(left).await;
+    Box::pin(observer.observe(wanted)).await
 }
 
 /// The error that a person sees: what is wrong, then what helps.

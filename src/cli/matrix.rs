@@ -29,10 +29,14 @@ Examples:
 
 It ends with 0 if every pair is whole, 3 if one is broken or an API server is not ready (also if it was so in one sweep
 of several), 4 if something could not be judged and nothing is broken. --watch ends as its last sweep says; with -o json
-it prints one document a line.";
+it prints one document a line.
+
+With [matrix] probe = \"pod-log\" it waits for that probe's period, 95 s or more, before each sweep.";
 
 /// Sweeps at most: with more, watch.
 const MOST_SWEEPS: u64 = 100;
+/// Earlier sweeps in which a watch looks for pairs that come and go.
+const WATCHED_SWEEPS: usize = 20;
 
 /// Arguments of `matrix`.
 #[derive(Debug, Args)]
@@ -64,6 +68,8 @@ impl Matrix {
             Some(every) => every.unsigned_abs(),
             None => Duration::from_secs(settings.run.sweep_interval_seconds.max(1).unsigned_abs()),
         };
+        // Sooner it would only repeat its answers.
+        let every = every.max(settings.matrix.period());
         let asked = Asked { verb: self, live: &live, settings: &settings, common, every };
         if self.watch {
             asked.watch(Interrupts::listen()?).await
@@ -142,8 +148,11 @@ impl Asked<'_> {
     /// Sweeps until somebody interrupts, and ends as the last sweep says.
     async fn watch(&self, mut interrupts: Interrupts) -> anyhow::Result<Exit> {
         let mut before: Option<MatrixReport> = None;
+        let mut earlier: Vec<Sweep> = Vec::new();
         while let Some(facts) = self.sweep_unless(&mut interrupts).await? {
-            let report = self.report(&facts, &[]);
+            let report = self.report(&facts, &[]).with_flapping_of(self.report(&facts, &earlier));
+            earlier.extend(facts.matrix.known().cloned());
+            earlier.drain(..earlier.len().saturating_sub(WATCHED_SWEEPS));
             let changed = before.as_ref().map(|before| changes(before, &report));
             if changed.as_ref().is_none_or(|changed| !changed.is_empty()) {
                 self.tell(&report, changed.unwrap_or_default())?;

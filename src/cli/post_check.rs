@@ -12,12 +12,12 @@ use maint_core::post_check::{Asked, Next, PostCheck as Answer, Wait, examine, so
 use maint_core::report::{self, Clock as ClockOrigin, Origin, PostCheckReport, Waited, length, tame};
 use maint_engine::client::{ClientError, install_crypto_provider};
 use maint_engine::observe::LiveObserver;
-use maint_engine::ports::{Observe as _, Wanted};
+use maint_engine::ports::Wanted;
 use maint_engine::runtime::{Clock, Instant};
 
 use super::input::{Input, machine_clock};
 use super::interrupt::Interrupts;
-use super::live::CannotAsk;
+use super::live::{CannotAsk, patiently};
 use super::{Common, Exit, Failure, Format, terminal, time};
 
 /// Shown below `maint post-check --help`.
@@ -94,6 +94,8 @@ impl PostCheck {
         install_crypto_provider();
         let clock = Clock::real();
         let settle = self.settle.unwrap_or(Duration::from_secs(settings.run.settle_for_seconds.max(0).unsigned_abs()));
+        // Within its period a probe only repeats itself, which shows nothing to have stayed so.
+        let settle = if settle.is_zero() { settle } else { settle + settings.matrix.period() };
         let known = settings.control_plane.api_servers.values().cloned().collect();
         let begun = clock.instant();
         let mut watch = Watch {
@@ -197,7 +199,7 @@ impl Watch<'_> {
             },
         };
         let sources = sources(&self.settings);
-        let facts = way.observer.observe(&Wanted { sources, target: None, every_pair: true }).await;
+        let facts = patiently(&way.observer, &self.clock, &Wanted { sources, target: None, every_pair: true }).await;
         if let Some(reason) = Answer::nobody_answers(&facts) {
             // The way is given up: the next look tries them all.
             let server = way.address.unwrap_or_else(|| way.observer.source());

@@ -11,6 +11,7 @@ use std::future::Future;
 use maint_core::api::SourceId;
 use maint_core::facts::{Facts, FailureKind, Item, Source, SourceSpec};
 use maint_core::matrix::classify::Answer;
+use maint_core::matrix::log_pod::Log;
 
 use crate::client::ClientError;
 use crate::runtime::Clock;
@@ -166,6 +167,8 @@ pub enum Question<'a> {
     FreshDial(&'a str),
     /// Is this node's kubelet healthy? An old connection may carry it.
     Healthz(&'a str),
+    /// Does this node's kubelet serve this log? An old connection may carry it.
+    PodLog(&'a str, Log<'a>),
 }
 
 /// What came of a question.

@@ -1,4 +1,4 @@
-//! The bench of maint's drain on a real control plane: one cluster for all cells, one cell at a time.
+//! The bench of maint's drain and matrix on a real control plane: one cluster for all cells, one cell at a time.
 
 #![allow(
     clippy::disallowed_methods,
@@ -18,6 +18,7 @@ mod harness;
 #[allow(dead_code, reason = "kured's double belongs to the harness, and no bench needs it")]
 #[path = "../cluster/kured/mod.rs"]
 mod kured;
+mod matrix;
 
 use std::future::Future;
 use std::pin::Pin;
@@ -46,6 +47,7 @@ fn main() -> ExitCode {
         .map(|cell| trial(&cluster, cell.name(), true, move |c| Box::pin(measure::cell(c, cell))))
         .collect();
     trials.push(trial(&cluster, "growth".to_string(), true, |c| Box::pin(memory::growth(c))));
+    trials.push(trial(&cluster, "matrix-3x1000".to_string(), true, |c| Box::pin(matrix::thousand_nodes(c))));
     // Last, since nothing is left to be put back: a reset would take longer than the end of the cluster.
     trials.push(trial(&cluster, "large-cluster".to_string(), false, |c| Box::pin(memory::large_cluster(c))));
     trials::run(arguments, &cluster, trials, || {})

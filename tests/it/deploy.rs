@@ -21,9 +21,13 @@ fn manifests() -> Vec<PathBuf> {
 
 #[test]
 fn the_roles_are_the_table_of_rights() {
-    for (part, folder) in
-        [(Part::Base, "base"), (Part::Actions, "actions"), (Part::Canary, "canary"), (Part::Kured, "kured")]
-    {
+    for (part, folder) in [
+        (Part::Base, "base"),
+        (Part::Actions, "actions"),
+        (Part::Canary, "canary"),
+        (Part::Kured, "kured"),
+        (Part::PodLog, "pod-log"),
+    ] {
         same_or_bless(&root().join(format!("deploy/{folder}/rbac.yaml")), &manifest(part));
     }
 }

@@ -2,7 +2,6 @@
 //!
 //! Renaming anything here is a breaking change for configuration files, dashboards and scripts.
 
-mod check;
 mod crds;
 mod custom;
 mod finding;
@@ -16,7 +15,6 @@ pub mod record;
 pub mod rights;
 mod source;
 
-pub use check::{Acceptance, CheckRecord, ReportKind};
 pub use crds::crds;
 pub use custom::{CustomId, Word};
 pub use finding::{Evidence, Finding, Status};
@@ -26,4 +24,5 @@ pub use outlook::{Heals, Outlook};
 pub use owner::{Asked, Document, Halt, Hold, Owner, Proven, QuestionSource, UnreadableDocument, is_over};
 pub use phase::{Action, MessageKind, Outcome, Phase};
 pub use reason::Reason;
+pub use record::{Acceptance, CheckRecord, ReportKind};
 pub use source::SourceId;

@@ -4,14 +4,15 @@
 //! come from an enum of `api` are parsed where they are used; an unknown one never passes for a known one.
 
 mod canary;
+mod check;
 mod dns;
 
 use kube_derive::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::{Acceptance, CheckRecord};
 pub use canary::{CanaryRecord, CanaryResult, QueryCounts};
+pub use check::{Acceptance, CheckRecord, ReportKind};
 pub use dns::{DnsEvent, DnsRecord};
 
 /// What somebody wants: one maintenance of one node.

@@ -9,6 +9,7 @@ pub mod custom;
 mod drain;
 mod election;
 mod kured;
+mod matrix;
 mod monitor;
 mod notify;
 mod parse;
@@ -30,6 +31,7 @@ pub use canary::Canary;
 pub use drain::{DrainRule, DrainSettings, PodSelection, Then};
 pub use election::Election;
 pub use kured::{KuredSettings, SentinelPod};
+pub use matrix::MatrixSettings;
 pub use monitor::MonitorSettings;
 pub use notify::{Notify, NotifyError, SecretSource, SlackReceiver, WebhookReceiver};
 pub use parse::{ConfigError, ConfigErrors};
@@ -76,6 +78,8 @@ pub struct Settings {
     pub custom: Vec<custom::CustomGate>,
     /// API servers and etcd.
     pub control_plane: ControlPlane,
+    /// How the matrix is asked.
+    pub matrix: MatrixSettings,
     /// Deadlines and paces of a run.
     pub run: RunSettings,
     /// How nodes are drained.
@@ -117,6 +121,7 @@ impl Default for Settings {
             alerts: Alerts::default(),
             custom: Vec::new(),
             control_plane: ControlPlane::default(),
+            matrix: MatrixSettings::default(),
             run: RunSettings::default(),
             drain: DrainSettings::default(),
             action: ActionSettings::default(),

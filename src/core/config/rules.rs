@@ -4,6 +4,7 @@ mod canary;
 mod custom;
 mod drain;
 mod kured;
+mod matrix;
 mod windows;
 mod workloads;
 
@@ -115,6 +116,7 @@ pub(super) const RULES: &[Rule] = &[
                 (path(&["namespace"]), &s.namespace),
                 (path(&["coredns", "namespace"]), &s.coredns.namespace),
                 (path(&["longhorn", "namespace"]), &s.longhorn.namespace),
+                (path(&["matrix", "pod_log_namespace"]), &s.matrix.pod_log_namespace),
                 (path(&["action", "pod", "namespace"]), &s.action.pod.namespace),
                 (path(&["kured", "sentinel", "namespace"]), &s.kured.sentinel.namespace),
             ]
@@ -207,6 +209,14 @@ pub(super) const RULES: &[Rule] = &[
                 || (path(&["run", "parallel_evictions"]), format!("is {parallel}, wanted 1 to {MOST_PARALLEL}"));
             if (1..=MOST_PARALLEL).contains(&parallel) { Vec::new() } else { vec![problem()] }
         },
+    },
+    Rule {
+        why: "an API server keeps an unused connection for 90 s; an old answer proves little",
+        broken: matrix::period,
+    },
+    Rule {
+        why: "each sweep of that probe waits for its period, and a new leader once more",
+        broken: matrix::deadlines,
     },
     Rule { why: "a rule's name is kebab-case and its own: `maint plan` and reports name it", broken: drain::names },
     Rule {

@@ -13,7 +13,7 @@ use crate::api::record::{DnsRecord, Maintenance};
 use crate::config::Settings;
 use crate::facts::{EndpointSlice, Facts, Item};
 use crate::gates::DnsSight;
-use crate::plan::phase_of;
+use crate::plan::{after, phase_of};
 use figures::Figures;
 
 /// Slices that are kept of what a watch tells between two looks; DNS has one for each address family and 100 pods.
@@ -29,6 +29,8 @@ pub struct Tally {
     /// What the watch told since that look began, by name: when, and the slice unless it is gone.
     heard: BTreeMap<String, (Timestamp, Option<EndpointSlice>)>,
     watching: bool,
+    /// When a look last failed.
+    blind_at: Option<Timestamp>,
 }
 
 impl Tally {
@@ -44,7 +46,16 @@ impl Tally {
         let ours = record.status.as_ref().filter(|status| status.term == term && phase_of(record).is_in_flight());
         let Some(status) = ours else { return };
         let figures = self.figures.get_or_insert_with(|| Figures::after(status.dns.as_ref(), now));
-        let Some(sight) = DnsSight::of(facts, settings, now) else { return figures.note(None, false, now) };
+        let Some(sight) = DnsSight::of(facts, settings, now) else {
+            self.blind_at = Some(now);
+            return figures.note(None, false, now);
+        };
+        // While we could not reach the API, kubelets may not have either: an old Lease is not yet a dead node.
+        if sight.doubts_a_node()
+            && self.blind_at.is_some_and(|at| now < after(at, settings.limits.node_lease_max_age_seconds))
+        {
+            return figures.note(None, false, now);
+        }
         // A list may be older than what the watch told while it was on its way, and is newer than all before.
         self.heard.retain(|_, (at, _)| Some(*at) >= facts.endpoint_slices.at());
         self.sight = Some(sight);

@@ -92,6 +92,7 @@ const ROWS: &[(&str, &[(i64, Seen)], &str, &str, i64, i64)] = &[
     ("the watch is away", &[(2000, Ended), (4000, Look(2)), (7000, Watch(2))], "DNS never seen below 2", "0:2", 0, 5),
     ("the watch hangs", &[(10_000, Look(1)), (15_000, Hung), (20_000, Look(1))], "DNS never seen below 1", "0:2 10:1", 1, 20),
     ("a look fails", &[(2000, Look(2)), (4000, FailedLook), (9000, Look(2))], "DNS never seen below 2 (unknown for 7 s)", "0:2 2:? 9:2", 0, 0),
+    ("Leases are old after the API was away", &[(4000, FailedLook), (6000, DeadNode), (9000, Look(2))], "DNS never seen below 2 (unknown for 9 s)", "0:2 0:? 9:2", 0, 0),
     ("a slice makes no sense", &[(1000, Garbled), (3000, Look(2))], "DNS never seen below 2 (unknown for 3 s)", "0:2 0:? 3:2", 0, 0),
     ("the process stood still", &[(60_000, Watch(2))], "DNS never seen below 2 (unknown for 60 s)", "0:2 0:? 60:2", 0, 0),
     ("a new leader in an outage", &[(1000, Watch(0)), (3000, Look(0)), (4000, NewLeader), (18_000, Watch(0)), (19_000, Look(0)), (22_000, Watch(1))], "NO DNS for 5 s (unknown for 16 s)", "0:2 1:0 3:? 19:0 22:1", 2, 0),

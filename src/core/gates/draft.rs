@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use super::GateInput;
 use crate::api::{Evidence, Finding, GateId, Heals, Outlook, Reason, SourceId, Status};
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
+use crate::matrix::time_for;
 use crate::planted::{self, Bug};
 
 /// What a source says to a gate.
@@ -80,7 +81,7 @@ impl<'a> Draft<'a> {
     pub fn observe<T>(&mut self, source: SourceId, observation: &'a Observation<T>) -> Read<&'a T> {
         if let Some(at) = observation.at() {
             self.observed_at = Some(self.observed_at.map_or(at, |known| known.min(at)));
-            let limit = spec_of(source).map_or(DEFAULT_MAX_AGE_SECONDS, |spec| spec.max_age_seconds);
+            let limit = self.max_age_seconds(source);
             let age = self.input.now.duration_since(at).as_secs();
             if age > limit && !matches!(observation, Observation::Failed { .. }) {
                 self.unknown(
@@ -108,6 +109,14 @@ impl<'a> Draft<'a> {
                 Read::Unreadable
             }
         }
+    }
+
+    /// The age of a matrix counts from its first probe, and long rows take their time.
+    fn max_age_seconds(&self, source: SourceId) -> i64 {
+        let matrix = self.input.facts.matrix.known().filter(|_| source == SourceId::Matrix);
+        let row = matrix.map_or(0, |matrix| matrix.nodes.len().min(matrix.cells.len()));
+        let more = i64::try_from(time_for(row).as_secs()).unwrap_or(0);
+        spec_of(source).map_or(DEFAULT_MAX_AGE_SECONDS + more, |spec| spec.max_age_seconds)
     }
 
     /// A block.

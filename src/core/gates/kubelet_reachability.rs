@@ -80,6 +80,19 @@ impl Pair<'_> {
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
+    let mut finding = judge(input);
+    if let (Some(matrix), Some(servers)) = (input.facts.matrix.known(), input.facts.api_servers.known()) {
+        finding.message = [vec![finding.message], matrix::caveats(matrix.probe, servers)].concat().join("; ");
+    }
+    finding
+}
+
+/// Whether a run asks that has touched its node, and this gate had nothing to say when it began.
+fn began_whole(input: &GateInput<'_>) -> bool {
+    input.moment != Moment::Start && input.run.is_some_and(|run| run.baseline.iter().all(|old| old.gate != GATE.id))
+}
+
+fn judge(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::KubeletReachability, input);
     if matches!(input.facts.matrix, Observation::NotAsked) && may_be_a_dump(input) {
         return draft
@@ -95,7 +108,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let mut pairs = expected(input, matrix, servers, &all);
     excuse(input, &mut pairs);
-    broken(&mut draft, matrix, &pairs);
+    broken(&mut draft, input, matrix, &pairs);
     not_judged(&mut draft, &pairs);
     let green = pairs.iter().filter(|pair| pair.verdict() == CellVerdict::Green).count();
     let without = if input.moment == Moment::Handover { format!(" (without {})", input.target) } else { String::new() };
@@ -211,7 +224,8 @@ fn add(draft: &mut Draft<'_>, stops: Status, reason: Reason, message: &str, pair
 }
 
 /// What is proven to be broken, in the words of the diagnosis.
-fn broken(draft: &mut Draft<'_>, matrix: &Matrix, pairs: &[Pair<'_>]) {
+fn broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, pairs: &[Pair<'_>]) {
+    let new = if began_whole(input) { "; no pair was broken when the run began" } else { "" };
     let seen: Vec<Seen<'_>> = pairs.iter().map(Pair::seen).collect();
     let ready = pairs.iter().map(|pair| (pair.node.metadata.name.as_str(), nodes::not_ready(pair.node).is_none()));
     let context = Context { ready: ready.collect(), partial: matrix.around.is_some(), ..Context::default() };
@@ -226,7 +240,7 @@ fn broken(draft: &mut Draft<'_>, matrix: &Matrix, pairs: &[Pair<'_>]) {
             (Shape::ServerDown, Some(pair)) => format!("{}, ", pair.server.address),
             _ => String::new(),
         };
-        let message = format!("{} ({at}{detail}){}; {}", problem.what, misrouted(&members), problem.advice);
+        let message = format!("{} ({at}{detail}){}; {}{new}", problem.what, misrouted(&members), problem.advice);
         add(draft, Status::Block, problem.reason, &message, &members);
     }
 }

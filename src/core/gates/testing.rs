@@ -19,7 +19,7 @@ use super::{GateInput, GateSpec, RunContext};
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
 use crate::config::{Length, Mode, Scope, Settings, Weekday, Window, Zone};
 use crate::facts::{Alert, Facts, Fill, Item, Listed, Observation, Source, SourceSpec};
-use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Readiness};
+use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness};
 
 /// Everything that a gate is given, owned, so that a row can change any of it.
 pub(crate) struct Case {
@@ -426,5 +426,12 @@ pub(crate) fn green_matrix() -> Matrix {
         milliseconds: 12,
     });
     let names: Vec<String> = NODES.iter().map(|name| (*name).to_owned()).collect();
-    Matrix { servers: names.clone(), nodes: names, cells: cells.collect(), around: None, swept_at: now() }
+    Matrix {
+        servers: names.clone(),
+        nodes: names,
+        cells: cells.collect(),
+        around: None,
+        swept_at: now(),
+        probe: Probe::NodeProxy,
+    }
 }

@@ -193,6 +193,42 @@ pub fn health(answer: &Answer, server: &Readiness) -> Judged {
     }
 }
 
+/// Judges the answer to a request for a pod's log. That no old connection carried it is for [`super::pace`] to ensure.
+/// What the pod wrote is never shown.
+#[must_use]
+pub fn pod_log(answer: &Answer, server: &Readiness) -> Judged {
+    let response = match answer {
+        Answer::Response(response) => response,
+        other => return without_response(other, server),
+    };
+    let (text, shown) = (response.text(), response.shown());
+    match response.status {
+        200 if response.audit_id => (CellVerdict::Green, "the kubelet served a pod's log".to_owned()),
+        status @ 200..=299 => unknown(format!("an answer that is no log from an API server (HTTP {status})")),
+        _ if !response.audit_id => unknown(format!("an answer that is not the API server's ({shown})")),
+        // Go's client puts the request before what kept it from an answer.
+        500 | 502..=504 if text.contains("Get \"https://") => (CellVerdict::Broken, explained(response)),
+        500 if text.contains("no preferred addresses found") => dialled_by_server(response),
+        // The API server ends a kubelet's error with what was asked for.
+        401 | 403 if text.contains("( pods/log ") => {
+            (CellVerdict::Unhealthy, format!("the kubelet refuses this API server ({shown})"))
+        }
+        403 => {
+            unknown(format!("forbidden: the probe needs the right to `get` `pods/log`, see deploy/pod-log ({shown})"))
+        }
+        400 | 404 => unknown(format!("the pod is gone, or its container does not run ({shown})")),
+        _ => refused_by_server(response),
+    }
+}
+
+/// Whether the API server says that it dialled in vain: then it has no connection to that kubelet.
+#[must_use]
+pub fn dial_failed(answer: &Answer) -> bool {
+    const SIGNS: [&str; 5] = ["while dialing", "dial tcp", "dialing proxy", "failed to find Session", "TLS handshake"];
+    let Answer::Response(response) = answer else { return false };
+    pod_log(answer, &Readiness::Ready).0 == CellVerdict::Broken && SIGNS.iter().any(|sign| response.body.contains(sign))
+}
+
 /// The names of failing checks in a verbose health answer: lines `[-]etcd failed: reason withheld`.
 #[must_use]
 pub fn failing_checks(body: &str) -> Vec<String> {
@@ -214,6 +250,8 @@ fn explained(response: &Response) -> String {
         "no tunnel from this API server to the node, or its kubelet is down"
     } else if has("x509: certificate is valid for") {
         "another kubelet answered, or the node's address changed"
+    } else if has("x509: ") {
+        "the API server does not trust the kubelet's certificate"
     } else if has("dialing proxy") || (has("127.0.0.1:") && has("connection refused") && !has(":10250")) {
         "the API server's own tunnel endpoint does not answer"
     } else if has("i/o timeout") || has("connection timed out") {

@@ -3,12 +3,52 @@
 pub mod classify;
 pub mod diagnosis;
 pub mod history;
+pub mod log_pod;
+pub mod pace;
 pub mod pattern;
 #[cfg(test)]
 pub(crate) mod testing;
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use serde::Serialize;
+
+crate::api::names! {
+    /// What an API server is asked for, so that it dials a kubelet.
+    Probe, "probe", {
+        /// An upgrade request through `nodes/proxy`, which always dials anew, and the kubelet's health.
+        NodeProxy = "node-proxy",
+        /// The log of a pod on the node, so seldom that no connection is left from the time before.
+        PodLog = "pod-log",
+    }
+}
+
+/// How much longer a sweep may take, and so how much older it may be when it is judged, for each node in a row.
+#[must_use]
+pub fn time_for(nodes: usize) -> Duration {
+    const EACH: Duration = Duration::from_millis(100);
+    EACH.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX))
+}
+
+/// What a green sweep of these API servers does not prove: said beside every verdict.
+#[must_use]
+pub fn caveats(probe: Probe, servers: &[ApiServer]) -> Vec<String> {
+    let weak = (probe == Probe::PodLog).then(|| {
+        "probe pod-log is weak: its answers may be minutes old, do not tell a kubelet's health, and can be falsely green \
+         while another maint probes too"
+            .to_owned()
+    });
+    let hidden = match servers {
+        _ if servers.iter().any(|server| server.node.is_some()) => None,
+        [] => None,
+        [only] => Some(format!("the control plane has a single address, {}", only.address)),
+        _ => Some("no address of the control plane is a node's".to_owned()),
+    };
+    let hidden =
+        hidden.map(|what| format!("{what}: behind a load balancer only the API server that answered is proven"));
+    weak.into_iter().chain(hidden).collect()
+}
 
 /// One expected API server and what it said.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -61,8 +101,10 @@ pub struct Matrix {
     /// where every pair was.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub around: Option<String>,
-    /// When the sweep began.
+    /// When the sweep began; where it repeats green answers of an earlier one, when the oldest of those was asked for.
     pub swept_at: Timestamp,
+    /// How it was asked.
+    pub probe: Probe,
 }
 
 /// One pair.
@@ -100,6 +142,20 @@ crate::api::names! {
 }
 
 impl Matrix {
+    /// Whether it repeats an answer that was known at `since`, and so does not show that a pair stayed whole.
+    #[must_use]
+    pub fn repeats_from(&self, since: Timestamp) -> bool {
+        self.probe == Probe::PodLog && self.swept_at.as_second() <= since.as_second()
+    }
+
+    /// Green cells of those that were asked, `8/9`, and the probe where it is the weak one.
+    #[must_use]
+    pub fn line(&self) -> String {
+        let green = self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
+        let by = if self.probe == Probe::PodLog { " (weak probe pod-log)" } else { "" };
+        format!("{green}/{}{by}", self.cells.len())
+    }
+
     /// The cell of a pair, if it was asked.
     #[must_use]
     pub fn cell(&self, server: &str, node: &str) -> Option<&Cell> {

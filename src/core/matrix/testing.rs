@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::{Cell, CellVerdict, Matrix};
+use super::{Cell, CellVerdict, Matrix, Probe};
 
 /// The API servers of test matrices, each on the node of its name.
 pub const SERVERS: [&str; 3] = ["s1", "s2", "s3"];
@@ -35,6 +35,7 @@ pub fn matrix(rows: &[&str]) -> Matrix {
         nodes: NODES.iter().take(columns).map(|&name| name.to_owned()).collect(),
         cells,
         around: None,
+        probe: Probe::NodeProxy,
         swept_at: "2026-11-30T01:00:00Z".parse::<Timestamp>().expect("a time"),
     }
 }

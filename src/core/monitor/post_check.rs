@@ -10,7 +10,6 @@ use crate::api::record::{EvidenceRecord, FindingRecord, OutlookRecord};
 use crate::api::{CheckRecord, GateId, Heals, MessageKind, Policy, ReportKind};
 use crate::gates::Verdict;
 use crate::gates::nodes::is_ignored;
-use crate::matrix::CellVerdict;
 use crate::plan::{after, parse_time, stamp};
 use crate::post_check::{Asked, Line, PostCheck, examine};
 
@@ -85,14 +84,12 @@ fn judge(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, whole_
         return None;
     }
     let (since, settle) = (whole_since.unwrap_or(input.now).min(input.now), input.settings.run.settle_for_seconds);
-    if input.now < after(since, settle) {
+    let matrix = input.facts.matrix.known();
+    if input.now < after(since, settle) || matrix.is_some_and(|matrix| matrix.repeats_from(since)) {
         update.1.message = format!("post-check ({}): all is whole, and must stay so for {settle} s", check.cause);
         return Some(since);
     }
-    let paths = input.facts.matrix.known().map_or_else(String::new, |matrix| {
-        let green = matrix.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
-        format!(", matrix {green}/{}", matrix.cells.len())
-    });
+    let paths = matrix.map_or_else(String::new, |matrix| format!(", matrix {}", matrix.line()));
     update.1.verdict = Verdict::Clear.to_string();
     update.1.message = format!("post-check ({}): all is whole and stayed so for {settle} s{paths}", check.cause);
     (check.findings, check.deadline) = (findings, None);

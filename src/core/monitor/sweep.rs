@@ -76,7 +76,9 @@ impl Sweeps {
         let soon = self.broken.values().chain(self.healed.values()).any(in_doubt);
         let pause =
             if soon { input.settings.run.sweep_interval_seconds.max(input.size() / 10).min(slow) } else { slow };
-        self.last = Some((input.now, pause));
+        // Sooner than its period a probe would only repeat itself.
+        let period = i64::try_from(input.settings.matrix.period().as_secs()).unwrap_or(i64::MAX);
+        self.last = Some((input.now, if pause > period { pause } else { period.saturating_add(1) }));
         (update, ask_gate(&input.asked(), GateId::KubeletReachability, NO_NODE))
     }
 

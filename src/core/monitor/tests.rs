@@ -290,3 +290,14 @@ fn of_many_clear_reports_the_oldest_goes_when_its_message_is_out() {
     leader.reports.pop();
     assert_eq!(leader.look().expired, None);
 }
+
+#[test]
+fn an_answer_that_is_only_repeated_does_not_show_that_it_stayed_so() {
+    fn by_log(case: &mut Case, asked: i64) {
+        let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("known") };
+        (value.probe, value.swept_at) = (crate::matrix::Probe::PodLog, now() + SignedDuration::from_secs(asked));
+    }
+    let mut leader = Leader::new();
+    leader.boots("worker2");
+    assert_eq!(leader.looks(6, |case| by_log(case, 1)) + &leader.looks(1, |case| by_log(case, 5)), "rrrrrrc");
+}

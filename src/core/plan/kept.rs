@@ -31,7 +31,6 @@ impl Run<'_> {
     /// `9/9`, and the pairs that are not green.
     pub(super) fn matrix_line(&self) -> Option<(String, Vec<String>)> {
         let matrix = self.input.facts.matrix.known()?;
-        let green = matrix.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
         let broken = matrix
             .cells
             .iter()
@@ -39,7 +38,7 @@ impl Run<'_> {
             .take(MAX_PAIRS)
             .map(|cell| format!("{} -> {}: {} ({})", cell.server, cell.node, cell.verdict, cell.detail))
             .collect();
-        Some((format!("{green}/{}", matrix.cells.len()), broken))
+        Some((matrix.line(), broken))
     }
 }
 

@@ -8,6 +8,7 @@ use super::{Act, canary, owned, settle};
 use crate::api::record::MatrixRecord;
 use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase};
 use crate::facts::{Item, Node, Observation};
+use crate::matrix::Probe;
 use crate::planted::{self, Bug};
 
 pub(super) fn step(run: &mut Run<'_>) {
@@ -130,14 +131,18 @@ fn meanwhile(run: &Run<'_>) -> String {
 fn green(run: &mut Run<'_>, node: &Node) {
     let needed = run.settings().sweeps;
     if run.status.green_sweeps < needed {
-        let swept = run.input.facts.matrix.known().map_or(run.input.now, |matrix| matrix.swept_at);
+        let matrix = run.input.facts.matrix.known();
+        let swept = matrix.map_or(run.input.now, |matrix| matrix.swept_at);
         let last = parse_time(run.status.last_sweep.as_ref());
         // What was swept before the node came back proves nothing.
         let since = parse_time(run.status.returned_at.as_ref()).is_none_or(|returned| swept >= returned);
         let counts = last.is_none_or(|last| swept >= after(last, run.settings().sweep_interval_seconds));
         if since && counts {
             run.status.green_sweeps += 1;
-            run.status.last_sweep = Some(stamp(swept));
+            // Probe `pod-log` repeats answers, each pair at its own pace: none that is known by now may count again.
+            // Records have whole seconds, so this one is rounded up.
+            let repeats = matrix.is_some_and(|matrix| matrix.probe == Probe::PodLog);
+            run.status.last_sweep = Some(stamp(if repeats { after(run.input.now, 1) } else { swept }));
         }
     }
     if run.status.green_sweeps < needed {

@@ -14,7 +14,7 @@ use crate::api::names;
 use crate::facts::{Listed, Node, Observation, TriState};
 use crate::matrix::diagnosis::{Context, Diagnosis, Problem, Seen, Shape, diagnose};
 use crate::matrix::history::courses;
-use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Readiness};
+use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness, caveats};
 use crate::state::GreenMatrix;
 
 pub use text::{Style, text};
@@ -122,6 +122,10 @@ pub struct MatrixReport {
     pub cells: Vec<Cell>,
     /// When the sweep began.
     pub swept_at: Option<Timestamp>,
+    /// How it was asked; none if there was no sweep.
+    pub probe: Option<Probe>,
+    /// What a green sweep does not prove here.
+    pub caveats: Vec<String>,
     /// Why there are no API servers or no cells.
     pub problems: Vec<String>,
     /// What is wrong in one word.
@@ -159,6 +163,7 @@ impl MatrixReport {
             cells: Vec::new(),
             around: None,
             swept_at: generated_at,
+            probe: Probe::NodeProxy,
         });
         let swept_at = sweeps.matrix.known().map(|matrix| matrix.swept_at);
         if problems.is_empty() && matrix.cells.is_empty() {
@@ -175,6 +180,8 @@ impl MatrixReport {
             source,
             verdict,
             counts,
+            probe: swept_at.map(|_| matrix.probe),
+            caveats: caveats(matrix.probe, &api_servers),
             api_servers,
             nodes: matrix.nodes,
             cells: matrix.cells,
@@ -186,6 +193,15 @@ impl MatrixReport {
             node: sweeps.only.map(str::to_owned),
             last_green: sweeps.last_green.cloned(),
         }
+    }
+
+    /// Takes from a report over several sweeps what comes and goes. The verdict stays that of the last sweep.
+    #[must_use]
+    pub fn with_flapping_of(mut self, several: Self) -> Self {
+        if several.suspects.iter().any(|suspect| suspect.flapping) {
+            (self.shape, self.suspects) = (several.shape, several.suspects);
+        }
+        self
     }
 
     /// Lets earlier sweeps count: the worst verdict of all is the answer. What the last sweep does not show is told.

@@ -23,8 +23,8 @@ pub(super) fn text(report: &MaintenanceReport, paint: Paint, now: Timestamp) -> 
         Some(Verdict::Blocked) => (Status::Block, "BLOCKED"),
     };
     let mut context = vec![name.to_owned()];
-    context.extend(report.metadata.creation_timestamp.as_ref().map(|at| format!("begun {}", since(at.0, now))));
-    context.extend(parse_time(Some(&status.made_at)).map(|at| format!("last change {}", since(at, now))));
+    context.extend(report.metadata.creation_timestamp.as_ref().map(|at| format!("begun {} ago", since(at.0, now))));
+    context.extend(parse_time(Some(&status.made_at)).map(|at| format!("last changed {} ago", since(at, now))));
     context.extend(check.deadline.filter(|_| status.verdict.is_empty()).map(|at| format!("turns red at {at}")));
     let mut text = String::new();
     push(&mut text, &format!("{} {}", paint.status(worth, word), tame(&status.message)));

@@ -170,5 +170,5 @@ fn green(matrix: &Matrix) -> Option<GreenMatrix> {
     let all = matrix.cells.iter().all(|cell| cell.verdict == CellVerdict::Green);
     let at = Timestamp::from_second(matrix.swept_at.as_second()).unwrap_or(matrix.swept_at);
     let (servers, nodes) = (matrix.servers.len(), matrix.nodes.len());
-    (whole && all).then(|| GreenMatrix { at, servers, nodes, line: format!("{pairs}/{pairs}") })
+    (whole && all).then(|| GreenMatrix { at, servers, nodes, line: matrix.line() })
 }

@@ -103,7 +103,7 @@ fn family(series: impl Iterator<Item = (Labels, i64)>) -> Family<Labels, Gauge> 
 
 #[cfg(test)]
 mod tests {
-    use maint_core::matrix::Cell;
+    use maint_core::matrix::{Cell, Probe};
 
     use super::*;
 
@@ -119,7 +119,7 @@ mod tests {
             milliseconds: 1,
         };
         let (servers, cells) = (vec!["s".to_owned()], nodes.iter().map(cell).collect());
-        Matrix { servers, nodes, cells, around: None, swept_at: jiff::Timestamp::UNIX_EPOCH }
+        Matrix { servers, nodes, cells, around: None, probe: Probe::NodeProxy, swept_at: jiff::Timestamp::UNIX_EPOCH }
     }
 
     #[test]

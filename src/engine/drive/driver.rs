@@ -239,6 +239,13 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
         Turn::WaitUntil(step.wake_at.min(self.clock.now().saturating_add(hot).unwrap_or(jiff::Timestamp::MAX)))
     }
 
+    /// Whether nobody has said a word in the record since it was read. The last look before the reboot may take long and
+    /// change no status, so that no conflict would tell of a cancel.
+    async fn is_unchanged(&self, record: &Maintenance) -> bool {
+        let read = self.ports.records.get(&self.name).await;
+        matches!(read, Ok(Some(now)) if now.metadata.resource_version == record.metadata.resource_version)
+    }
+
     /// Whether a deleted record still has something to tell: its outbox would go with its finalizer.
     fn would_go_untold(&self, record: &Maintenance) -> bool {
         record.metadata.deletion_timestamp.is_some()
@@ -279,6 +286,9 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
                 continue;
             }
             self.evictions.quiet().await;
+            if matches!(act, Act::CreateActionPod { .. }) && !self.is_unchanged(record).await {
+                return Some(Turn::Retry);
+            }
             if let Err(error) = self.ports.fenced.perform(&self.guard, record, act).await {
                 tracing::info!(record = self.name, act = act.as_str(), category = error.category(), %error, "did not act");
                 return Some(Turn::Retry);

@@ -47,7 +47,8 @@ pub(super) fn manifest(canary: &Canary, record: &Maintenance, name: &str, node: 
                 "securityContext": {
                     "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true, "capabilities": {"drop": ["ALL"]},
                 },
-                "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}, "limits": {"memory": "128Mi"}},
+                // It asks for nothing, or the kubelet of a full node would refuse it.
+                "resources": {"requests": {"cpu": "0", "memory": "0"}, "limits": {"memory": "128Mi"}},
             }],
         },
     })

@@ -60,7 +60,8 @@ pub fn expected(facts: &Facts, settings: &Settings) -> Result<Vec<Expected>, (Fa
             FailureKind::Partial,
             format!(
                 "no node carries the label {}, and [control_plane] api_servers names none: which API servers there \
-                 should be is not known",
+                 should be is not known; of a managed control plane name its single address there, and its port in \
+                 api_server_port",
                 names::LABEL_CONTROL_PLANE
             ),
         ));

@@ -21,6 +21,8 @@ use maint_core::facts::{
     EndpointSlice, Facts, KuredPod, Listed, Observation, PersistentVolume, Pod, Source, SourceSpec, Webhooks,
 };
 use maint_core::gates::follow_up;
+use maint_core::matrix::log_pod::{LogPod, Logs};
+use maint_core::matrix::{Matrix, Probe};
 use maint_core::{kured, network};
 use tokio::sync::Semaphore;
 
@@ -40,6 +42,8 @@ const CONCURRENT_SOURCES: usize = 8;
 /// What the probes rest on is read again afterwards if it is older than this, in seconds: a large sweep must not
 /// leave stale lists behind.
 const REUSE_SECONDS: u64 = 5;
+/// The same for the answers of API servers and custom gates, which may be older and cost more.
+const LONG_SWEEP_SECONDS: u64 = 30;
 
 /// Reads a live cluster (or anything that answers like one).
 #[derive(Debug)]
@@ -50,33 +54,27 @@ pub struct Observer<R, S, F = HttpFetch> {
     clock: Clock,
     prober: Prober,
     fetch: F,
-    full_matrix_limit: usize,
 }
-
-/// Cells up to which a matrix is swept in full although the question is about one node.
-pub const DEFAULT_FULL_MATRIX_LIMIT: usize = 100;
 
 impl<R: Reader, S: Servers> Observer<R, S> {
     /// An observer. Its prober remembers which paths hung, so keep one observer for as long as possible.
     pub fn new(reader: R, servers: S, settings: Arc<Settings>, clock: Clock) -> Self {
-        let prober = Prober::new(clock.clone());
-        let (fetch, full_matrix_limit) = (HttpFetch::default(), DEFAULT_FULL_MATRIX_LIMIT);
-        Self { reader, servers, settings, clock, prober, fetch, full_matrix_limit }
+        let prober = Prober::with_period(clock.clone(), settings.matrix.period());
+        Self { reader, servers, settings, clock, prober, fetch: HttpFetch::default() }
     }
 
     /// The same with another way to what lies beside the API.
     pub fn fetching_by<F: Fetch>(self, fetch: F) -> Observer<R, S, F> {
-        let Self { reader, servers, settings, clock, prober, full_matrix_limit, .. } = self;
-        Observer { reader, servers, settings, clock, prober, fetch, full_matrix_limit }
+        let Self { reader, servers, settings, clock, prober, .. } = self;
+        Observer { reader, servers, settings, clock, prober, fetch }
     }
 }
 
 impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
-    /// Sets the number of cells up to which the matrix is swept in full although the question is about one node.
-    #[must_use]
-    pub const fn with_full_matrix_limit(mut self, cells: usize) -> Self {
-        self.full_matrix_limit = cells;
-        self
+    /// How long probe `pod-log` still waits before it first asks, if a reading has made it wait. Until then the matrix is
+    /// unknown.
+    pub fn first_probe_in(&self) -> Option<Duration> {
+        self.prober.first_probe_in()
     }
 
     /// Reads the listed sources into the facts; all others are left as they are.
@@ -120,12 +118,31 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
         };
         let asked = ask_all(&self.servers, &self.clock, expected).await;
         if wanted.sources.contains(&SourceId::Matrix) {
-            let nodes = expected::node_names(facts);
             let target = wanted.target.as_deref().filter(|_| !wanted.every_pair);
-            facts.matrix = self.prober.sweep(&asked, &nodes, target, self.full_matrix_limit).await;
+            facts.matrix = self.sweep(&asked, target, facts).await;
         }
         let value = asked.into_iter().map(|server| server.server).collect();
         facts.api_servers = Observation::Known { value, at };
+    }
+
+    /// Sweeps by the probe of the settings.
+    async fn sweep(
+        &self,
+        servers: &[ServerClient<S::Client>],
+        target: Option<&str>,
+        facts: &Facts,
+    ) -> Observation<Matrix> {
+        let (settings, nodes) = (&self.settings.matrix, expected::node_names(facts));
+        if settings.probe == Probe::NodeProxy {
+            return self.prober.sweep(servers, &nodes, target, settings.full_matrix_limit).await;
+        }
+        let namespace = [(settings.pod_log_namespace.clone(), String::new())];
+        let pods = list::read_selected(&self.reader, &self.clock, &LogPod::SPEC, &namespace).await;
+        if let Observation::Failed { kind, detail, at } = pods {
+            return Observation::Failed { kind, detail: format!("probe pod-log: {detail}"), at };
+        }
+        let logs = Logs::choose(&settings.pod_log_namespace, &pods, &facts.nodes);
+        self.prober.sweep_by(Some(&logs), servers, &nodes, target, settings.full_matrix_limit).await
     }
 }
 
@@ -138,7 +155,11 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
             let begun = self.clock.instant();
             let first = Wanted::PROBE_SOURCES.iter().copied().collect();
             self.lists(&first, About::default(), &mut facts).await;
-            self.probe(wanted, &mut facts).await;
+            Box::pin(self.probe(wanted, &mut facts)).await;
+            if self.clock.instant().duration_since(begun) > Duration::from_secs(LONG_SWEEP_SECONDS) {
+                facts.custom = Box::pin(self.custom(wanted)).await;
+                Box::pin(self.probe(&Wanted::default(), &mut facts)).await;
+            }
             if self.clock.instant().duration_since(begun) <= Duration::from_secs(REUSE_SECONDS) {
                 sources.retain(|source| !first.contains(source));
             }

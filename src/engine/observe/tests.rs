@@ -1,5 +1,7 @@
 //! Lists with their pages and namespaces, and a whole observation, against readers and servers in memory.
 
+mod sweeps;
+
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Mutex;
 

@@ -1,8 +1,9 @@
-//! The two requests of one cell, and the questions of the matrix to one API server.
+//! The requests of one cell, and the questions of the matrix to one API server.
 
 use std::time::Duration;
 
 use maint_core::matrix::classify::Answer;
+use maint_core::matrix::log_pod::Log;
 
 use crate::client::{Exchange, FailureClass, get};
 use crate::observe::{READYZ_LIMIT, readyz};
@@ -22,7 +23,7 @@ impl Question<'_> {
     pub const fn limit(&self) -> Duration {
         match self {
             Self::Readyz => READYZ_LIMIT,
-            Self::FreshDial(_) | Self::Healthz(_) => PROBE_LIMIT,
+            Self::FreshDial(_) | Self::Healthz(_) | Self::PodLog(..) => PROBE_LIMIT,
         }
     }
 }
@@ -40,6 +41,7 @@ impl Probes for kube::Client {
             Question::Readyz => readyz(self, clock).await,
             Question::FreshDial(node) => fresh_dial(self, clock, node).await,
             Question::Healthz(node) => healthz(self, clock, node).await,
+            Question::PodLog(_, log) => pod_log(self, clock, log).await,
         }
     }
 }
@@ -56,6 +58,23 @@ async fn healthz(client: &kube::Client, clock: &Clock, node: &str) -> Asked {
     ask(client, clock, node, "healthz", &[]).await
 }
 
+/// Asks for one byte of a log. The flag selects the API server's pool that logs, metrics and the rest do not keep warm.
+async fn pod_log(client: &kube::Client, clock: &Clock, log: Log<'_>) -> Asked {
+    let Log { namespace, pod, container, .. } = log;
+    if let Some(refusal) = [namespace, pod, container].into_iter().find_map(refuse) {
+        return refusal;
+    }
+    let query = format!("container={container}&tailLines=1&limitBytes=1&insecureSkipTLSVerifyBackend=true");
+    let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}/log?{query}");
+    get(client, clock, &path, &[], PROBE_LIMIT, BODY_BYTES).await.into()
+}
+
+/// The answer in place of a request with an odd name in its path.
+fn refuse(name: &str) -> Option<Asked> {
+    let detail = (!is_name(name)).then(|| format!("`{}` is no name of an object", name.escape_debug()))?;
+    Some(Asked { answer: Answer::NotSent { detail }, wrong_name: false })
+}
+
 async fn ask(
     client: &kube::Client,
     clock: &Clock,
@@ -63,16 +82,15 @@ async fn ask(
     path: &str,
     headers: &[(&'static str, &'static str)],
 ) -> Asked {
-    if !is_node_name(node) {
-        let detail = format!("`{}` is no name of a node", node.escape_debug());
-        return Asked { answer: Answer::NotSent { detail }, wrong_name: false };
+    if let Some(refusal) = refuse(node) {
+        return refusal;
     }
     let path = format!("/api/v1/nodes/{node}/proxy/{path}");
     get(client, clock, &path, headers, PROBE_LIMIT, BODY_BYTES).await.into()
 }
 
-/// Names of Nodes are DNS subdomains (RFC 1123): nothing else may get into a path.
-fn is_node_name(name: &str) -> bool {
+/// Names of nodes and pods are DNS subdomains (RFC 1123): nothing else may get into a path.
+fn is_name(name: &str) -> bool {
     let letters = name.bytes().all(|byte| byte.is_ascii_lowercase() || byte.is_ascii_digit() || b"-.".contains(&byte));
     letters && !name.is_empty() && name.len() <= 253 && !name.contains("..") && !name.starts_with('.')
 }
@@ -84,10 +102,10 @@ mod tests {
     #[test]
     fn only_names_of_nodes_get_into_a_path() {
         for name in ["a", "worker-1", "node1.example.com"] {
-            assert!(is_node_name(name), "{name}");
+            assert!(is_name(name), "{name}");
         }
         for name in ["", ".", "..", "a/../b", "a%2f", "a b", "a?x", "A", "é", &"x".repeat(254)] {
-            assert!(!is_node_name(name), "{name}");
+            assert!(!is_name(name), "{name}");
         }
     }
 }

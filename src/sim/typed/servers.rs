@@ -79,6 +79,7 @@ const fn word(question: &Question<'_>) -> &'static str {
         Question::Readyz => "readyz",
         Question::FreshDial(_) => "dial",
         Question::Healthz(_) => "healthz",
+        Question::PodLog(..) => "log",
     }
 }
 
@@ -98,6 +99,8 @@ impl Served for Question<'_> {
             Self::Readyz => inner.readyz(way.server),
             Self::FreshDial(node) => inner.proxied(way.server, node, UNSERVED_PATH, true),
             Self::Healthz(node) => inner.proxied(way.server, node, "healthz", false),
+            // These kubelets keep no logs, and say so.
+            Self::PodLog(node, _) => inner.proxied(way.server, node, "containerLogs", false),
         };
         note(inner, way, word(self), answer.code, at);
         answer

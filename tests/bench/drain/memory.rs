@@ -76,7 +76,7 @@ fn reset_peak(id: u32) -> Result<()> {
 }
 
 /// A line of /proc/ID/status in MiB.
-fn resident(id: u32, line: &str) -> Result<f64> {
+pub fn resident(id: u32, line: &str) -> Result<f64> {
     let status = fs::read_to_string(format!("/proc/{id}/status"))?;
     let value = status.lines().find_map(|text| text.strip_prefix(line)?.strip_prefix(':')).context("no such line")?;
     let kib: f64 = value.trim().trim_end_matches("kB").trim().parse()?;

@@ -305,7 +305,7 @@ fn locks_after_go(log: &Log, told: &[Told], booted: &BTreeSet<String>) -> Result
     Ok(())
 }
 
-/// Nothing but what says something: records, reports, Events, the Lease, `maint-state`, and tokens for the matrix.
+/// Nothing but what says something: records, reports, Events, proofs, the Lease, `maint-state`, and tokens for the matrix.
 pub fn ensure_only_words(log: &Log) -> Result<()> {
     for entry in log.writes() {
         let ours = matches!(
@@ -318,7 +318,7 @@ pub fn ensure_only_words(log: &Log) -> Result<()> {
                 | "leases"
                 | "serviceaccounts/token"
         ) || (entry.resource == "configmaps" && matches!(entry.name.as_str(), "maint-state" | ""));
-        ensure!(ours, "written: {} {} {}", entry.verb, entry.resource, entry.uri);
+        ensure!(ours || entry.only_proves(), "written: {} {} {}", entry.verb, entry.resource, entry.uri);
     }
     ensure!(log.evictions().is_empty(), "{:?}", log.evictions());
     Ok(())

@@ -12,7 +12,9 @@ mod kured;
 mod kured_faults;
 mod kured_night;
 mod kured_partner;
+mod matrix;
 mod plane;
+mod pod_log;
 mod power;
 mod reboots;
 mod run;
@@ -63,6 +65,7 @@ pub fn all() -> Vec<Case> {
         conformance::cases(),
         demo::cases(),
         tunnels::cases(),
+        matrix::cases(),
         check::cases(),
         reboots::cases(),
         kured::cases(),
@@ -70,6 +73,7 @@ pub fn all() -> Vec<Case> {
         drain::cases(),
         deploy::cases(),
         power::cases(),
+        pod_log::cases(),
         kured_night::cases(),
         kured_faults::cases(),
     ]

@@ -6,6 +6,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use maint_engine::client::{Fetch as _, HttpFetch};
 use serde_json::{Value, json};
 
+use super::kured_partner::ensure_only_words;
 use super::{Case, case, check, deploy};
 use crate::harness::audit::Entry;
 use crate::harness::cnpg::Database;
@@ -19,7 +20,7 @@ use crate::harness::{Cluster, objects};
 
 const NODES: [&str; 3] = ["worker1", "worker2", "worker3"];
 const SENTENCE: &str = "API server worker1 has no session to worker2's agent";
-/// A new leader of maint, one of the controller manager, and 30 s for which a network agent must be Ready.
+/// API servers that start, a new leader of the controller manager, and one of maint.
 const VERDICT: Limit = Limit::seconds("verdict", 120);
 
 pub fn cases() -> Vec<Case> {
@@ -80,23 +81,11 @@ async fn scraped(lines: &[&str]) -> Result<()> {
     .await
 }
 
-/// By the audit log, of the service and of the verbs. A token of the probe is asked for by a `create` that stores nothing.
+/// By the audit log, of the service and of the verbs; gives the number of writes.
 fn ensure_nothing_was_touched(cluster: &Cluster, mark: &str) -> Result<usize> {
-    let is_allowed = |entry: &&Entry| match entry.resource.as_str() {
-        "maintenancereports" | "maintenancereports/status" | "events" | "serviceaccounts/token" => true,
-        "leases" => entry.name == "maint",
-        "configmaps" => entry.name == "maint-state",
-        "nodes" => {
-            let sent = &entry.request["metadata"];
-            let proof = json!({ "maint.dev/proven": sent["annotations"]["maint.dev/proven"] });
-            entry.request == json!({ "metadata": { "resourceVersion": sent["resourceVersion"], "annotations": proof } })
-        }
-        _ => false,
-    };
     let log = cluster.audit_since(mark)?.by("maint/");
-    let (allowed, others): (Vec<&Entry>, Vec<&Entry>) = log.writes().into_iter().partition(is_allowed);
-    ensure!(others.is_empty() && allowed.iter().any(|entry| entry.resource == "nodes"), "{others:?}");
-    Ok(allowed.len())
+    ensure!(log.0.iter().any(Entry::only_proves), "not even a proof is in the log");
+    ensure_only_words(&log).map(|()| log.writes().len())
 }
 
 async fn between_runs(cluster: Arc<Cluster>) -> Result<()> {
@@ -246,6 +235,9 @@ async fn one_fault_after_the_other(cluster: &Cluster) -> Result<()> {
     for (collection, mut object, id, words) in wrong_objects() {
         object["metadata"] = json!({ "name": "left" });
         client.create(collection, &object).await?;
+        if let Some(status) = object.get("status") {
+            client.merge(&format!("{collection}/left/status"), &json!({ "status": status })).await?;
+        }
         let seen = comes_first(cluster, id, words).await;
         client.delete(&format!("{collection}/left"), None).await.and(seen)?;
     }

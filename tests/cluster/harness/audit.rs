@@ -4,7 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context, Result};
-use serde_json::Value;
+use serde_json::{Value, json};
 
 use super::net::NODES;
 
@@ -80,6 +80,15 @@ impl Entry {
 
     fn succeeded(&self) -> bool {
         self.stage == "ResponseComplete" && (200..300).contains(&self.code)
+    }
+
+    /// Whether it writes annotation `maint.dev/proven` of a node, and nothing else.
+    pub fn only_proves(&self) -> bool {
+        let sent = &self.request["metadata"];
+        let proof = json!({ "maint.dev/proven": sent["annotations"]["maint.dev/proven"] });
+        self.resource == "nodes"
+            && self.request
+                == json!({ "metadata": { "resourceVersion": sent["resourceVersion"], "annotations": proof } })
     }
 
     /// The value of `spec.unschedulable` that this request set, for a merge patch, a JSON patch or a whole node.

@@ -12,6 +12,7 @@ use super::process::start_time;
 /// The release that plays the cluster; the modules below `tests/cluster/kubernetes` pin the same.
 pub const KUBERNETES: &str = "v1.34.4";
 const ETCD: &str = "v3.7.3";
+const KWOK: &str = "v0.8.0";
 /// Between a module's name and the id of the process that builds it, in the name of a folder that is not finished.
 const PARTIAL: &str = "-partial-";
 
@@ -47,6 +48,13 @@ impl Binaries {
             ldflags: "-s -w".to_string(),
         };
         Ok(Self { etcd: etcd.cached(&cache)?, kubernetes: kubernetes.cached(&cache)? })
+    }
+
+    /// kwok, which is built only when somebody asks for it (about 2 minutes the first time).
+    pub fn kwok(target: &Path) -> Result<PathBuf> {
+        let packages = &["sigs.k8s.io/kwok/cmd/kwok"];
+        let kwok = Module { name: "kwok", version: KWOK, packages, single: None, ldflags: "-s -w".to_string() };
+        Ok(kwok.cached(&target.join("cluster-bin"))?.join("kwok"))
     }
 
     pub fn etcd(&self) -> PathBuf {

@@ -14,6 +14,7 @@ pub mod etcd_voter;
 pub mod garble;
 pub mod kubelet;
 pub mod kured;
+pub mod kwok;
 pub mod longhorn;
 pub mod maint;
 mod maint_settings;

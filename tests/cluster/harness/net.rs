@@ -59,6 +59,11 @@ impl Network {
         path_of(&self.name(short))
     }
 
+    /// Makes the hub answer for every address of a range; the nodes' default route leads there.
+    pub fn answer_in_hub(&self, range: &str) -> Result<()> {
+        ip(&["-n", &self.name("hub"), "route", "replace", "local", range, "dev", "lo"])
+    }
+
     fn namespace(&self, short: &str) -> Result<()> {
         let name = self.name(short);
         ip(&["netns", "add", &name])?;

@@ -11,7 +11,7 @@ use rcgen::{
 use serde_json::json;
 
 use super::net::{NODES, address};
-use super::node_name;
+use super::{kwok, node_name};
 
 /// The folder with the certificates and the one with the kubeconfigs.
 pub struct Pki {
@@ -87,7 +87,8 @@ impl Pki {
                 usage.clone(),
             )?;
         }
-        Ok(())
+        let played: Vec<String> = (0..kwok::NODES).map(|index| kwok::address(index).to_string()).collect();
+        self.leaf("kwok", kubelet_ca, &played, &[(DnType::CommonName, "system:node:kwok")], usage)
     }
 
     fn clients(&self, ca: &Issuer<'static, KeyPair>) -> Result<()> {

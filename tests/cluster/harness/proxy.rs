@@ -11,11 +11,14 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpStream, UnixListener, UnixStream};
 use tokio::sync::watch;
 
+use super::kwok;
 use super::net::{NODES, Runtime, address};
 
 const REFUSED: &[u8] = b"HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n";
 const ACCEPTED: &[u8] = b"HTTP/1.1 200 OK\r\n\r\n";
 const DIAL: Duration = Duration::from_secs(5);
+/// How long a slow tunnel takes to connect.
+pub const SLOW: Duration = Duration::from_secs(2);
 
 /// What happens between one API server and one node.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -28,6 +31,10 @@ pub enum Tunnel {
     CutKeepingLive,
     /// Connections are taken and never answered, live ones are dropped.
     Hang,
+    /// New connections come about after [`SLOW`].
+    Slow,
+    /// New connections end at the next node's kubelet, whose certificate is the wrong one.
+    Misrouted,
 }
 
 /// The proxy of one API server.
@@ -85,9 +92,11 @@ impl Proxy {
 }
 
 async fn serve(mut client: UnixStream, targets: &[Target]) -> Result<()> {
-    let Some(destination) = read_connect(&mut client).await? else { return Ok(()) };
-    let index = (1..=NODES).find(|i| destination.ip() == address(*i)).map(|i| i - 1);
-    let Some(target) = index.and_then(|index| targets.get(index)) else {
+    let Some(mut destination) = read_connect(&mut client).await? else { return Ok(()) };
+    if kwok::has(destination.ip()) {
+        return join(client, destination).await;
+    }
+    let Some((node, target)) = (1..).zip(targets).find(|(i, _)| destination.ip() == address(*i)) else {
         return Ok(client.write_all(REFUSED).await?);
     };
     target.connects.fetch_add(1, Ordering::Relaxed);
@@ -103,16 +112,24 @@ async fn serve(mut client: UnixStream, targets: &[Target]) -> Result<()> {
             }
             return Ok(());
         }
+        Tunnel::Slow => tokio::time::sleep(SLOW).await,
+        Tunnel::Misrouted => destination.set_ip(address(node % NODES + 1).into()),
         Tunnel::Pass => {}
     }
+    tokio::select! {
+        _ = state.wait_for(|state| matches!(state, Tunnel::Cut | Tunnel::Hang)) => Ok(()),
+        joined = join(client, destination) => joined,
+    }
+}
+
+/// Dials the kubelet, and passes on what either side sends.
+async fn join(mut client: UnixStream, destination: SocketAddr) -> Result<()> {
     let Ok(Ok(mut kubelet)) = tokio::time::timeout(DIAL, TcpStream::connect(destination)).await else {
         return Ok(client.write_all(REFUSED).await?);
     };
     client.write_all(ACCEPTED).await?;
-    tokio::select! {
-        _ = state.wait_for(|state| matches!(state, Tunnel::Cut | Tunnel::Hang)) => {}
-        _ = tokio::io::copy_bidirectional(&mut client, &mut kubelet) => {}
-    }
+    kubelet.set_nodelay(true)?;
+    tokio::io::copy_bidirectional(&mut client, &mut kubelet).await?;
     Ok(())
 }
 

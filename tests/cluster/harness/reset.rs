@@ -126,11 +126,12 @@ async fn empty_namespace(client: &Client, name: &str, at_once: &Value) -> Result
 /// What the manifests of `deploy/` made, but for CRDs and namespaces.
 async fn remove_installation(client: &Client, at_once: &Value) -> Result<()> {
     empty_namespace(client, "maint", at_once).await?;
+    empty_namespace(client, "maint-probe", at_once).await?;
     client.delete("/api/v1/namespaces/maint-canary/pods", Some(at_once)).await?;
     client.delete("/apis/apps/v1/namespaces/kube-system/daemonsets/kured", Some(at_once)).await?;
     let rbac = "/apis/rbac.authorization.k8s.io/v1";
     let mut kinds: Vec<String> = ["clusterrolebindings", "clusterroles"].map(|kind| format!("{rbac}/{kind}")).to_vec();
-    for namespace in ["maint", "maint-actions", "maint-canary", "kube-system", "default"] {
+    for namespace in ["maint", "maint-actions", "maint-canary", "maint-probe", "kube-system", "default"] {
         kinds.extend(["rolebindings", "roles"].map(|kind| format!("{rbac}/namespaces/{namespace}/{kind}")));
     }
     for kind in kinds {

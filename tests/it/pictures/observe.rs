@@ -9,7 +9,7 @@ use maint_core::facts::{
     SourceSpec,
 };
 use maint_core::matrix::classify::{self, Answer, Response};
-use maint_core::matrix::{ApiServer, Cell, Matrix};
+use maint_core::matrix::{ApiServer, Cell, Matrix, Probe};
 use maint_core::{kured, network};
 use serde_json::{Value, json};
 
@@ -191,6 +191,6 @@ fn probe(cluster: &Cluster, facts: &mut Facts) {
         }
     }
     let names = servers.iter().map(|server| server.name.clone()).collect();
-    facts.matrix = known(Matrix { servers: names, nodes, cells, around: None, swept_at: NOW });
+    facts.matrix = known(Matrix { servers: names, nodes, cells, around: None, swept_at: NOW, probe: Probe::NodeProxy });
     facts.api_servers = known(servers);
 }

@@ -67,6 +67,7 @@ impl fmt::Display for DnsRecord {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self.min_ready {
             None => return f.write_str("DNS could not be read"),
+            Some(0) if self.zero_ready_seconds == 0 => f.write_str("NO DNS for a time that was not counted")?,
             Some(0) if self.last_ready == Some(0) => {
                 write!(f, "NO DNS for {} s and not seen back", self.zero_ready_seconds)?;
             }

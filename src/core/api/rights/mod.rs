@@ -15,6 +15,8 @@ pub const OWN: &str = "maint";
 pub const ACTIONS: &str = "maint-actions";
 /// Where kured runs by its own manifest and by its chart's documentation.
 pub const KURED: &str = "kube-system";
+/// The namespace of the pods of probe `pod-log`, equal to the default of `[matrix] pod_log_namespace`.
+pub const POD_LOG: &str = "maint-probe";
 /// Events about objects without a namespace (Nodes, records) must be in this one (validation of events.k8s.io/v1).
 const EVENTS: &str = "default";
 
@@ -71,6 +73,8 @@ pub enum Place {
 pub enum Part {
     /// `deploy/base`
     Base,
+    /// `deploy/pod-log`, which also takes `nodes/proxy` away.
+    PodLog,
     /// `deploy/actions`: action `pod`.
     Actions,
     /// `deploy/canary`
@@ -134,7 +138,12 @@ const SERVICE: &[Row] = &[
     (CLUSTER, all("", "pods"), &["watch"], "look at a pod right before its eviction; wake up when it is gone"),
     (CLUSTER, all("policy", "poddisruptionbudgets"), &["watch"], "wake up when a budget has room again"),
     (CLUSTER, all("apps", "daemonsets"), &["watch"], "wake up when kured takes its lock"),
-    (CLUSTER, all("discovery.k8s.io", "endpointslices"), &["watch"], "count ready DNS endpoints between two looks"),
+    (
+        CLUSTER,
+        all("discovery.k8s.io", "endpointslices"),
+        &["watch"],
+        "count ready DNS endpoints between two looks; see an API server leave",
+    ),
     (CLUSTER, all(names::GROUP, "maintenances"), &["get", "watch"], "read a record again; wake up when one changes"),
     (CLUSTER, all("", "nodes"), &["patch"], "cordon, uncordon, owner and proof, each guarded by resourceVersion"),
     (CLUSTER, all("", "pods/eviction"), &["create"], "drain; pods are never deleted"),
@@ -144,12 +153,6 @@ const SERVICE: &[Row] = &[
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["create"], "reports and post-checks"),
     (CLUSTER, all(names::GROUP, "maintenancereports/status"), &["update"], "reports and post-checks"),
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["delete"], "old post-checks and sweeps that are clear"),
-    (
-        Place::Namespace("default"),
-        named("discovery.k8s.io", "endpointslices", &["kubernetes"]),
-        &["watch"],
-        "wake up when an API server leaves or comes back",
-    ),
     (IN_OWN, all(COORDINATION, "leases"), &["create"], "the leader's Lease; RBAC cannot narrow create to a name"),
     (IN_OWN, named(COORDINATION, "leases", &[names::LEASE]), &["get", "update"], "the leader's Lease"),
     (IN_OWN, all("", "configmaps"), &["create"], "maint-state; RBAC cannot narrow create to a name"),
@@ -199,6 +202,10 @@ const PROBE: &[Row] = &[
     (CLUSTER, Subject::Path("/readyz"), &["get"], "each API server, where system:public-info-viewer was taken away"),
 ];
 
+/// Instead of `nodes/proxy`.
+const PROBE_POD_LOG: &[Row] =
+    &[(Place::Namespace(POD_LOG), all("", "pods/log"), &["get"], "the matrix: logs of pods that write nothing")];
+
 const VIEWER: &[Row] = &[
     (CLUSTER, all(names::GROUP, "maintenances"), &["get", "list", "watch"], "runs"),
     (CLUSTER, all(names::GROUP, "maintenancereports"), &["get", "list", "watch"], "reports"),
@@ -243,6 +250,7 @@ pub fn grants() -> Vec<Grant> {
     add(Account::Service, Part::Canary, SERVICE_CANARY);
     add(Account::Service, Part::Kured, SERVICE_KURED);
     add(Account::Probe, Part::Base, PROBE);
+    add(Account::Probe, Part::PodLog, PROBE_POD_LOG);
     add(Account::Viewer, Part::Base, VIEWER);
     add(Account::Checker, Part::Base, &reads);
     add(Account::Operator, Part::Base, VIEWER);
@@ -311,7 +319,7 @@ mod tests {
         for account in Account::ALL {
             assert_eq!(has(*account, "get", "nodes/proxy"), *account == Account::Probe, "{account:?}");
         }
-        assert_eq!(grants().iter().filter(|grant| grant.account == Account::Probe).count(), 2);
+        assert_eq!(grants().iter().filter(|grant| grant.account == Account::Probe).count(), 3);
     }
 
     #[test]

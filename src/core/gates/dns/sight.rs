@@ -48,6 +48,11 @@ impl DnsSight {
         })
     }
 
+    /// Whether an endpoint that says ready was not counted because of its node.
+    pub(crate) fn doubts_a_node(&self) -> bool {
+        !self.down.is_empty()
+    }
+
     /// Whether a slice is one of the DNS Services.
     pub(crate) fn covers(&self, slice: &EndpointSlice) -> bool {
         slice.metadata.labels.get(LABEL_SERVICE_NAME).is_some_and(|name| self.services.contains(name))

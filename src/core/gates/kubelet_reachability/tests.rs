@@ -1,5 +1,7 @@
 //! Table of gate `kubelet-reachability`.
 
+mod beside;
+
 use serde_json::{Value, json};
 
 use super::GATE;
@@ -7,7 +9,7 @@ use crate::api::{Evidence, Finding, GateId, Moment, Reason, Status};
 use crate::facts::{FailureKind, Observation};
 use crate::gates::RunContext;
 use crate::gates::testing::{Case, NODES, good, node, now};
-use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Readiness};
+use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness};
 
 const SERVERS: [&str; 3] = NODES;
 
@@ -49,8 +51,10 @@ fn matrix(case: &mut Case, nodes: &[&str], rows: &[&str]) {
         }
     }
     let (servers, nodes) = (SERVERS.map(str::to_owned).to_vec(), nodes.iter().map(|name| (*name).to_owned()).collect());
-    case.facts.matrix =
-        Observation::Known { value: Matrix { servers, nodes, cells, around: None, swept_at: now() }, at: now() };
+    case.facts.matrix = Observation::Known {
+        value: Matrix { servers, nodes, cells, around: None, swept_at: now(), probe: Probe::NodeProxy },
+        at: now(),
+    };
 }
 
 fn case(moment: Moment, rows: &[&str]) -> Case {

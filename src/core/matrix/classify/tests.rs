@@ -50,7 +50,7 @@ fn check(rows: Vec<(&str, Judged, CellVerdict, &str)>) -> usize {
 
 #[test]
 fn every_answer_has_its_verdict() {
-    let cases = fresh_dials() + without_response_cases() + healthz_cases() + both_reads() + readyz_cases();
+    let cases = fresh_dials() + without_response_cases() + healthz_cases() + both_reads() + readyz_cases() + pod_logs();
     println!("figure matrix.cases {cases} cases");
 }
 
@@ -158,6 +158,7 @@ fn fresh_dials() -> usize {
             Broken,
             "TLS handshake timeout",
         ),
+        ("foreign kubelet", dial(status(500, &cut("x509: unknown authority"), "")), Broken, "does not trust"),
         ("handshake cut", dial(status(500, &cut("EOF"), "")), Broken, "could not reach the kubelet"),
         (
             "no route",
@@ -197,7 +198,7 @@ fn without_response_cases() -> usize {
             ("never sent", judge(&skipped, &ready()), Unknown, "not asked: still in flight"),
         ])
     };
-    rows(fresh_dial) + rows(health)
+    rows(fresh_dial) + rows(health) + rows(pod_log)
 }
 
 /// The plain GET.
@@ -264,6 +265,32 @@ fn healthz_cases() -> usize {
         ("node gone", judge(status(404, "nodes \"node-9\" not found", "NotFound")), Unknown, "knows no such node"),
         ("healthz not served", judge(raw(404, true, "text/plain", "404 page not found\n")), Unknown, "proves nothing"),
         ("throttled", judge(status(429, "slow down", "TooManyRequests")), Unknown, "throttled"),
+    ])
+}
+
+/// The request for a log.
+fn pod_logs() -> usize {
+    use CellVerdict::{Broken, Green, Unhealthy, Unknown};
+    let judge = |answer: Answer| pod_log(&answer, &ready());
+    let get = |text: &str| status(500, &format!("Get \"https://10.79.0.3:10250/containerLogs/probe/p/c\": {text}"), "");
+    assert!(dial_failed(&get(NO_TUNNEL)) && !dial_failed(&get("stream error")));
+    assert!(!dial_failed(&raw(200, true, "text/plain", "dial tcp")), "that is the pod's own word");
+    check(vec![
+        ("whole", judge(raw(200, true, "text/plain", "a")), Green, "served a pod's log"),
+        ("an empty log", judge(raw(200, true, "text/plain", "")), Green, "served"),
+        ("somebody else's 200", judge(raw(200, false, "text/html", "<html>")), Unknown, "(HTTP 200)"),
+        ("a pod without a node", judge(raw(204, true, "", "")), Unknown, "no log"),
+        ("load balancer", judge(raw(503, false, "text/html", "<html>")), Unknown, "not the API server's"),
+        ("cut", judge(get(NO_TUNNEL)), Broken, "no tunnel"),
+        ("frozen, warm", judge(get("http2: client connection lost")), Broken, "went dead"),
+        ("frozen, cold", judge(get("net/http: TLS handshake timeout")), Broken, "TLS handshake timeout"),
+        ("no address", judge(status(500, "no preferred addresses found", "")), Broken, "Node has no address"),
+        ("not of the path", judge(status(500, "etcdserver: request timed out", "")), Unknown, "proves nothing"),
+        ("kubelet refuses", judge(status(403, "Forbidden (user=k) ( pods/log p)", "")), Unhealthy, "refuses"),
+        ("forbidden", judge(status(403, "cannot get resource \"pods/log\"", "")), Unknown, "`get` `pods/log`"),
+        ("token rejected", judge(status(401, "Unauthorized", "")), Unknown, "rejects our credentials"),
+        ("pod gone", judge(status(404, "pods \"p\" not found", "NotFound")), Unknown, "the pod is gone"),
+        ("not started", judge(status(400, "container is waiting to start", "")), Unknown, "does not run"),
     ])
 }
 

@@ -1,7 +1,11 @@
 //! The arrows of a run that goes well, for each strategy, action and scope.
 
+use super::play::Play;
 use super::table::*;
-use super::world::Pods;
+use super::world::{Pods, later};
+use crate::api::Phase;
+use crate::facts::Observation;
+use crate::matrix::Probe;
 
 const POD: &str =
     "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";
@@ -35,4 +39,30 @@ pub(super) const ROWS: &[Row] = &[
 #[test]
 fn it_goes_well() {
     check(ROWS);
+}
+
+#[test]
+fn no_answer_of_probe_pod_log_counts_for_two_sweeps() {
+    let mut play = Play::new(reboot());
+    play.run_until(Phase::Verifying, 0);
+    let (mut record, returned) = (play.scene.record.clone().expect("a record"), play.scene.now);
+    // Seconds since the return of the look and of its oldest answer; green sweeps after it.
+    let rows = [
+        ("asked before the return", 1, -60, 0),
+        ("one pair asked at 10, the others at 20", 20, 10, 1),
+        ("the same answers", 30, 10, 1),
+        ("only that one pair was asked again", 105, 20, 1),
+        ("all were", 115, 105, 2),
+    ];
+    for (row, look, oldest, sweeps) in rows {
+        play.scene.now = later(returned, look);
+        let mut facts = play.scene.facts();
+        let Observation::Known { value, .. } = &mut facts.matrix else { panic!("a matrix") };
+        (value.probe, value.swept_at) = (Probe::PodLog, later(returned, oldest));
+        let status = play.decide_at(&record, &facts, play.scene.now).status;
+        assert_eq!(status.phase == Phase::Uncordoning.as_str(), sweeps == 2, "{row}: {status:?}");
+        assert!(sweeps == 2 || status.green_sweeps == sweeps, "{row}: {status:?}");
+        assert_eq!(status.matrix.as_ref().expect("noted").after, "9/9 (weak probe pod-log)");
+        record.status = Some(status);
+    }
 }

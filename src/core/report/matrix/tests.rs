@@ -30,7 +30,14 @@ fn matrix(servers: &[&str], nodes: &[&str], bent: &[(&str, &str, CellVerdict, &s
         }
     }
     let owned = |names: &[&str]| names.iter().map(|&name| name.to_owned()).collect();
-    Matrix { servers: owned(servers), nodes: owned(nodes), cells, around: None, swept_at: at() }
+    Matrix {
+        servers: owned(servers),
+        nodes: owned(nodes),
+        cells,
+        around: None,
+        swept_at: at(),
+        probe: Probe::NodeProxy,
+    }
 }
 
 fn sweeps<'a>(servers: &'a Observation<Vec<ApiServer>>, matrix: &'a Observation<Matrix>) -> Sweeps<'a> {
@@ -298,4 +305,32 @@ fn what_changed_between_two_sweeps() {
         ["n1 -> n3 was green, is broken: cut", "API server n2 was ready, is not answering"]
     );
     assert!(changes(&whole, &whole).is_empty());
+}
+
+#[test]
+fn what_green_does_not_prove_is_said() {
+    let outside = |name| ApiServer { node: None, ..server(name, Readiness::Ready) };
+    let rows = [
+        (vec![server("n1", Readiness::Ready)], Probe::NodeProxy, None),
+        (vec![server("n1", Readiness::Ready)], Probe::PodLog, Some("probe pod-log is weak")),
+        (vec![outside("n1")], Probe::NodeProxy, Some("the control plane has a single address, 10.0.0.1")),
+        (vec![outside("n1"), outside("n2")], Probe::NodeProxy, Some("no address of the control plane is a node's")),
+    ];
+    for (servers, probe, said) in rows {
+        let text = text(&report(servers, Matrix { probe, ..matrix(&["n1"], &["w1"], &[]) }), Style::default());
+        assert_eq!(text.lines().find_map(|line| line.strip_prefix("note: ")?.split(':').next()), said, "{text}");
+    }
+}
+
+#[test]
+fn a_watch_names_what_comes_and_goes_and_ends_as_its_last_sweep() {
+    let whole = matrix(&["n1"], &["n2"], &[]);
+    let cut = matrix(&["n1"], &["n2"], &[("n1", "n2", CellVerdict::Broken, "cut")]);
+    let (servers, last) = (known(vec![server("n1", Readiness::Ready)]), known(whole.clone()));
+    let after = |earlier: &[Matrix]| MatrixReport::new(&Sweeps { earlier, ..sweeps(&servers, &last) }, source(), at());
+    for (earlier, flaps) in [(vec![cut.clone()], false), (vec![whole, cut], true)] {
+        let report = after(&[]).with_flapping_of(after(&earlier));
+        let said = text(&report, Style::default()).contains("pairs come and go: n1 to n2");
+        assert_eq!((report.verdict, said), (MatrixVerdict::Whole, flaps));
+    }
 }

@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 
 use super::{CellCounts, MatrixReport, MatrixVerdict, PAIR_LINES};
 use crate::api::Reason;
-use crate::matrix::{ApiServer, Cell, CellVerdict, Readiness};
+use crate::matrix::{ApiServer, Cell, CellVerdict, Probe, Readiness};
 
 /// How the text is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -87,15 +87,19 @@ impl View<'_> {
         let (rows, columns) = (report.api_servers.len(), report.nodes.len());
         let only = report.node.as_ref().map(|node| format!("only pairs of {}, ", tame(node))).unwrap_or_default();
         let only = if report.sweeps > 1 { format!("{only}{} sweeps, ", report.sweeps) } else { only };
+        let how = if report.probe == Some(Probe::PodLog) { "logs of pods" } else { "fresh connections" };
         let swept = report.swept_at.map(|at| format!(", swept {}", at.strftime("%Y-%m-%dT%H:%M:%SZ")));
         line(
             text,
             &format!(
-                "{rows} API servers x {columns} nodes{}, {only}fresh connections, {}",
+                "{rows} API servers x {columns} nodes{}, {only}{how}, {}",
                 swept.unwrap_or_default(),
                 tame(&report.source)
             ),
         );
+        for caveat in &report.caveats {
+            line(text, &self.paint(Some(CellVerdict::Unhealthy), &format!("note: {}", tame(caveat))));
+        }
         for problem in &report.problems {
             line(text, &self.paint(Some(CellVerdict::Unknown), &format!("? {}", tame(problem))));
         }
@@ -223,7 +227,7 @@ impl View<'_> {
 
     fn advice(&self, text: &mut String) {
         let report = self.report;
-        if report.verdict == MatrixVerdict::Whole {
+        if report.verdict == MatrixVerdict::Whole && report.suspects.is_empty() {
             return;
         }
         line(text, "");

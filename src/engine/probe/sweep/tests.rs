@@ -13,7 +13,7 @@ use crate::testing::{FakeServers, Reply, Request, env, healthy, install_crypto, 
 const CUT: &str =
     "error dialing backend: proxy error from 127.0.0.1:9999 while dialing 10.79.0.3:10250, code 502: 502 Bad Gateway";
 
-fn server(fakes: &FakeServers, name: &str) -> ServerClient {
+pub(super) fn server(fakes: &FakeServers, name: &str) -> ServerClient {
     let server = ApiServer {
         name: name.to_owned(),
         node: Some(name.to_owned()),
@@ -259,8 +259,29 @@ async fn a_row_that_hangs_ends_before_its_answers_are_stale() {
     let last = matrix.cell("a", "n199").expect("a cell");
     assert_eq!(
         (last.verdict, last.detail.as_str()),
-        (CellVerdict::Unknown, "not asked: the probes of this API server already took 20 s")
+        (CellVerdict::Unknown, "not asked: too many probes of this API server hang or are slow")
     );
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_long_row_goes_on_while_it_is_answered_and_not_for_ever() {
+    // Nodes, milliseconds for each request, green cells, seconds.
+    for (count, milliseconds, green, seconds) in [(5_000, 250, 5_000, 208), (1_000, 3_500, 216, 126)] {
+        let (env, _owner) = env();
+        let clock = env.clock.clone();
+        let fakes = FakeServers::default().with("a", move |request: &Request| {
+            let (clock, reply) = (clock.clone(), healthy(request));
+            Box::pin(async move {
+                clock.sleep(Duration::from_millis(milliseconds)).await;
+                reply.await
+            })
+        });
+        let nodes: Vec<String> = (0..count).map(|index| format!("n{index}")).collect();
+        let prober = Prober::new(env.clock.clone());
+        let swept = prober.sweep(&[server(&fakes, "a")], &nodes, None, 0).await;
+        let whole = swept.known().expect("swept").cells.iter().filter(|cell| cell.verdict == CellVerdict::Green);
+        assert_eq!((whole.count(), prober.age().as_secs()), (green, seconds), "{count} nodes");
+    }
 }
 
 /// What a server on a real socket answers, head and body as they are, and what it was asked.

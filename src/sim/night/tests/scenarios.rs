@@ -144,3 +144,24 @@ fn a_gap_of_dns_that_no_look_can_see_is_in_the_last_message() {
         assert!(last.starts_with("n1 is done") && last.contains("NO DNS for 1 s"), "{last}");
     }
 }
+
+#[test]
+fn a_cancel_during_the_last_look_is_heard() {
+    async fn script(stage: &Stage) {
+        let person = Person::new(stage, "person");
+        person.asks("reboot", "pod", false).await;
+        stage.until_phase(&["Draining"]).await;
+        // The target's own API server stops nothing, and makes each look take seconds.
+        stage.cluster.cut(0, Cut::Hang);
+        stage.until(|stage| stage.record().and_then(|record| record.status?.intent).is_some()).await;
+        sleep(Duration::from_secs(3)).await;
+        let key = ObjectKey::new("maint.dev", "maintenances", "", RECORD);
+        stage.with(|_, inner, now| {
+            inner.store.edit(&key, |record| record["spec"]["cancel"] = serde_json::json!({"by": "person", "at": now}))
+        });
+        stage.cluster.cut(0, Cut::No);
+    }
+    let scenario = Scenario { script: |stage| Box::pin(script(stage)), ..scenario::WELL };
+    let night = night(&scenario, &Plan { seed: 1, ..Plan::default() });
+    assert_eq!((night.end.phase.as_str(), night.end.boots), ("Cancelled", 0), "{}", night.story());
+}

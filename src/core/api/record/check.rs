@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::gate::names;
-use super::record::{FindingRecord, MaintenanceReport};
+use super::{FindingRecord, MaintenanceReport};
+use crate::api::names;
 
 names! {
     /// `spec.kind` of a report.

@@ -1,0 +1,10 @@
+# The probe may read every log in here. Nothing else belongs in here.
+apiVersion: v1
+kind: Namespace
+metadata:
+  name: maint-probe
+  labels:
+    app.kubernetes.io/part-of: maint
+    pod-security.kubernetes.io/enforce: restricted
+    pod-security.kubernetes.io/audit: restricted
+    pod-security.kubernetes.io/warn: restricted

@@ -1,0 +1,30 @@
+# Generated from the table in src/core/api/rights by `MAINT_BLESS=1 cargo test --test it deploy`: change it there.
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: Role
+metadata:
+  name: maint-probe
+  namespace: maint-probe
+  labels:
+    app.kubernetes.io/part-of: maint
+rules:
+  # the matrix: logs of pods that write nothing
+  - apiGroups: [""]
+    resources: [pods/log]
+    verbs: [get]
+---
+apiVersion: rbac.authorization.k8s.io/v1
+kind: RoleBinding
+metadata:
+  name: maint-probe
+  namespace: maint-probe
+  labels:
+    app.kubernetes.io/part-of: maint
+roleRef:
+  apiGroup: rbac.authorization.k8s.io
+  kind: Role
+  name: maint-probe
+subjects:
+  - kind: ServiceAccount
+    name: maint-probe
+    namespace: maint

@@ -1,0 +1,58 @@
+//! What `[matrix]` must hold.
+
+use super::super::Settings;
+use super::{Broken, path};
+use crate::matrix::Probe;
+use crate::matrix::pace::LEAST_PERIOD_SECONDS;
+
+/// The oldest answer that may stand for a pair, in seconds.
+const LONGEST_PERIOD_SECONDS: i64 = 600;
+
+pub(super) fn period(s: &Settings) -> Broken {
+    let seconds = s.matrix.pod_log_period_seconds;
+    if (LEAST_PERIOD_SECONDS..=LONGEST_PERIOD_SECONDS).contains(&seconds) {
+        return Broken::new();
+    }
+    let problem = format!("is {seconds}, wanted {LEAST_PERIOD_SECONDS} to {LONGEST_PERIOD_SECONDS}");
+    vec![(path(&["matrix", "pod_log_period_seconds"]), problem)]
+}
+
+pub(super) fn deadlines(s: &Settings) -> Broken {
+    let run = &s.run;
+    let sweep = s.matrix.pod_log_period_seconds.saturating_add(run.sweep_interval_seconds);
+    [
+        // A leader on the target waits once, hands over, and the next one waits again.
+        ("start_timeout_seconds", run.start_timeout_seconds, sweep.saturating_mul(2)),
+        ("handover_timeout_seconds", run.handover_timeout_seconds, sweep),
+        ("verify_timeout_seconds", run.verify_timeout_seconds, sweep.saturating_mul(run.sweeps.saturating_add(1))),
+    ]
+    .into_iter()
+    .filter(|(_, seconds, least)| s.matrix.probe == Probe::PodLog && seconds < least)
+    .map(|(key, _, least)| (path(&["matrix", "probe"]), format!("is pod-log, which needs `run.{key}` >= {least}")))
+    .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn no_period_is_shorter_than_the_life_of_a_kept_connection() {
+        for (seconds, broken) in [(94, 1), (95, 0), (600, 0), (601, 1)] {
+            let mut settings = Settings::default();
+            settings.matrix.pod_log_period_seconds = seconds;
+            assert_eq!(period(&settings).len(), broken, "{seconds}");
+        }
+    }
+
+    #[test]
+    fn a_run_has_time_for_its_sweeps() {
+        let rows = [(Probe::PodLog, 250, 500, 0), (Probe::PodLog, 249, 499, 2), (Probe::NodeProxy, 124, 499, 0)];
+        for (probe, start, verify, broken) in rows {
+            let mut settings = Settings::default();
+            settings.matrix.probe = probe;
+            (settings.run.start_timeout_seconds, settings.run.verify_timeout_seconds) = (start, verify);
+            assert_eq!(deadlines(&settings).len(), broken, "{probe} {start} {verify}");
+        }
+    }
+}

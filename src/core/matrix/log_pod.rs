@@ -1,0 +1,123 @@
+//! Whose log probe `pod-log` asks for: one running container on each node.
+
+use std::collections::BTreeMap;
+
+use crate::api::SourceId;
+use crate::facts::{Fields, Listed, Malformed, Metadata, Node, OwnerReference, Pod, Source, SourceSpec};
+
+/// A pod, as far as it matters for its log.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct LogPod {
+    name: String,
+    node: Option<String>,
+    /// Its first container that runs; none while the pod is being deleted.
+    container: Option<String>,
+    of_daemon_set: bool,
+}
+
+impl Source for LogPod {
+    /// A part of the matrix, and no source of its own: no gate reads it.
+    const SPEC: SourceSpec = SourceSpec { id: SourceId::Matrix, ..Pod::OTHERS };
+
+    fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let metadata = Metadata::of(root)?;
+        let mut container = None;
+        for status in root.object("status")?.objects("containerStatuses")? {
+            if container.is_none() && status.object("state")?.optional_object("running")?.is_some() {
+                container = Some(status.str("name")?.to_owned());
+            }
+        }
+        let owners = OwnerReference::list(&root.object("metadata")?)?;
+        Ok(Self {
+            node: root.object("spec")?.optional_str("nodeName")?.map(str::to_owned),
+            container: container.filter(|_| metadata.deletion_timestamp.is_none()),
+            of_daemon_set: owners.iter().any(|owner| owner.kind == "DaemonSet"),
+            name: metadata.name,
+        })
+    }
+}
+
+/// The log that stands for a node.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Log<'a> {
+    /// The pod's namespace.
+    pub namespace: &'a str,
+    /// The pod.
+    pub pod: &'a str,
+    /// Its container.
+    pub container: &'a str,
+    /// The node's present boot: an answer says nothing of another one.
+    pub boot_id: &'a str,
+}
+
+/// The logs of all nodes that have one.
+#[derive(Debug, Clone)]
+pub struct Logs<'a> {
+    namespace: &'a str,
+    by_node: BTreeMap<&'a str, Log<'a>>,
+}
+
+impl<'a> Logs<'a> {
+    /// Chooses among the pods of a namespace: a DaemonSet's first, since no drain takes it away, then by name.
+    #[must_use]
+    pub fn choose(namespace: &'a str, pods: &'a Listed<LogPod>, nodes: &'a Listed<Node>) -> Self {
+        let boots: BTreeMap<&str, &str> =
+            nodes.good().map(|node| (node.metadata.name.as_str(), node.boot_id.as_str())).collect();
+        let mut pods: Vec<&LogPod> = pods.good().collect();
+        pods.sort_by_key(|pod| (!pod.of_daemon_set, &pod.name));
+        let mut by_node = BTreeMap::new();
+        for pod in pods {
+            if let (Some(node), Some(container)) = (pod.node.as_deref(), pod.container.as_deref())
+                && let Some(boot_id) = boots.get(node)
+            {
+                by_node.entry(node).or_insert(Log { namespace, pod: &pod.name, container, boot_id });
+            }
+        }
+        Self { namespace, by_node }
+    }
+
+    /// The log of a node.
+    ///
+    /// # Errors
+    /// Why it has none, for people.
+    pub fn of(&self, node: &str) -> Result<Log<'a>, String> {
+        let none = || format!("no pod of namespace {} runs on {node}; deploy/pod-log puts one there", self.namespace);
+        self.by_node.get(node).copied().ok_or_else(none)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::{Value, json};
+
+    use super::*;
+    use crate::gates::testing::{NODES, good, node};
+
+    fn pod(name: &str, node: &str, owner: &str, state: &str) -> Value {
+        let owner = json!({"apiVersion": "apps/v1", "kind": owner, "name": "o", "uid": "u", "controller": true});
+        json!({
+            "metadata": {"name": name, "ownerReferences": [owner]},
+            "spec": {"nodeName": node},
+            "status": {"containerStatuses": [
+                {"name": "late", "state": {"waiting": {}}}, {"name": "main", "state": {state: {}}},
+            ]},
+        })
+    }
+
+    #[test]
+    fn a_running_container_that_outlasts_a_drain_is_chosen() {
+        let mut ending = pod("e", "worker3", "DaemonSet", "running");
+        ending["metadata"]["deletionTimestamp"] = json!("2026-11-30T01:00:00Z");
+        let pods = good(&[
+            pod("a", "worker1", "ReplicaSet", "running"),
+            pod("b", "worker1", "DaemonSet", "running"),
+            pod("c", "worker2", "DaemonSet", "terminated"),
+            pod("d", "worker2", "ReplicaSet", "running"),
+            ending,
+        ]);
+        let nodes = good(&NODES.map(node));
+        let logs = Logs::choose("probe", &pods, &nodes);
+        let chosen = NODES.map(|node| logs.of(node).ok().map(|log| (log.pod, log.container)));
+        assert_eq!(chosen, [Some(("b", "main")), Some(("d", "main")), None]);
+    }
+}

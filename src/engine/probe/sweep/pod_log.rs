@@ -1,0 +1,99 @@
+//! Probe `pod-log` against an API server that keeps its connection for 90 s after each use.
+
+use std::sync::Arc;
+
+use maint_core::facts::{Listed, Source};
+use maint_core::matrix::CellVerdict::{Broken, Green, ServerDown, Unknown};
+use serde_json::{Value, json};
+
+use super::tests::server;
+use super::*;
+use crate::testing::{FakeServers, Request, env, healthy, reply, silence, status};
+
+/// The way from the API server to node `n`.
+#[derive(Default)]
+struct Path {
+    cut: bool,
+    hangs: bool,
+    used: Option<Instant>,
+}
+
+struct Scene {
+    prober: Prober,
+    server: ServerClient,
+    path: Arc<Mutex<Path>>,
+    boot_id: &'static str,
+}
+
+impl Scene {
+    /// Somebody else has just asked.
+    fn new(clock: Clock) -> Self {
+        let path = Arc::new(Mutex::new(Path { used: Some(clock.instant()), ..Path::default() }));
+        let (prober, shared) = (Prober::new(clock.clone()), Arc::clone(&path));
+        let fakes = FakeServers::default().with("a", move |request: &Request| {
+            if request.uri().path() != "/api/v1/namespaces/probe/pods/p/log" {
+                return healthy(request);
+            }
+            let (mut path, now) = (locked(&shared), clock.instant());
+            assert!(path.used.is_none_or(|used| now.duration_since(used).as_secs() > 90), "over a kept connection");
+            if path.cut {
+                return status(500, "", "Get \"https://n/containerLogs\": proxy error while dialing n, code 502");
+            }
+            path.used = Some(now);
+            if path.hangs { silence() } else { reply(200, &[("audit-id", "1")], "x") }
+        });
+        Self { prober, server: server(&fakes, "a"), path, boot_id: "first" }
+    }
+
+    fn listed<T: Source>(&self, object: Value) -> Listed<T> {
+        Observation::Known { value: vec![T::item(&object)], at: self.prober.clock.now() }
+    }
+
+    /// Sweeps after so many seconds: the verdict, and the age of the sweep in seconds.
+    async fn after(&self, seconds: u64) -> (CellVerdict, i64) {
+        self.prober.clock.sleep(Duration::from_secs(seconds)).await;
+        let status = json!({"containerStatuses": [{"name": "c", "state": {"running": {}}}]});
+        let pods = self.listed(json!({"metadata": {"name": "p"}, "spec": {"nodeName": "n"}, "status": status}));
+        let status = json!({"nodeInfo": {"bootID": self.boot_id}});
+        let nodes = self.listed(json!({"metadata": {"name": "n"}, "spec": {}, "status": status}));
+        let (logs, columns) = (Logs::choose("probe", &pods, &nodes), ["n".to_owned(), "without-pod".to_owned()]);
+        let swept = self.prober.sweep_by(Some(&logs), std::slice::from_ref(&self.server), &columns, None, 0).await;
+        let matrix = swept.known().expect("swept");
+        assert!(matches!(matrix.cells[1].verdict, Unknown | ServerDown), "{matrix:?}");
+        (matrix.cells[0].verdict, self.prober.clock.now().duration_since(matrix.swept_at).as_secs())
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn it_waits_for_its_period_and_tells_the_age_of_what_it_repeats() {
+    let scene = Scene::new(env().0.clock);
+    assert_eq!([scene.after(0).await, scene.after(94).await], [(Unknown, 0); 2]);
+    assert_eq!(scene.prober.first_probe_in(), Some(Duration::from_secs(1)));
+    assert_eq!(scene.after(1).await, (Green, 0));
+    locked(&scene.path).cut = true;
+    assert_eq!([scene.after(94).await, scene.after(1).await], [(Green, 94), (Broken, 0)]);
+    locked(&scene.path).cut = false;
+    assert_eq!(scene.after(1).await, (Green, 0), "a failed dial leaves nothing to wait for");
+}
+
+#[tokio::test(start_paused = true)]
+async fn no_answer_outlives_the_boot_of_either_end() {
+    let mut scene = Scene::new(env().0.clock);
+    assert_eq!([scene.after(0).await.0, scene.after(95).await.0], [Unknown, Green]);
+    scene.boot_id = "second";
+    assert_eq!([scene.after(30).await.0, scene.after(65).await.0], [Unknown, Green]);
+    scene.server.server.readiness = Readiness::Unreachable { detail: "refused".to_owned() };
+    assert_eq!(scene.after(1).await.0, ServerDown);
+    scene.server.server.readiness = Readiness::Ready;
+    assert_eq!([scene.after(1).await.0, scene.after(93).await.0], [Unknown, Green]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_probe_that_hung_or_was_cancelled_may_have_left_a_connection() {
+    let scene = Scene::new(env().0.clock);
+    locked(&scene.path).hangs = true;
+    assert_eq!([scene.after(0).await.0, scene.after(95).await.0, scene.after(20).await.0], [Unknown, Broken, Broken]);
+    assert!(scene.prober.clock.timeout(Duration::from_secs(80), scene.after(75)).await.is_err());
+    locked(&scene.path).hangs = false;
+    assert_eq!([scene.after(94).await.0, scene.after(8).await.0], [Unknown, Green]);
+}

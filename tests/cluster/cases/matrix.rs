@@ -1,0 +1,209 @@
+//! The real `maint matrix` on the real control plane: every fault is named exactly, by its kind, and so is its end.
+
+use std::process::{Command, Stdio};
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use anyhow::{Context, Result, ensure};
+use serde_json::{Value, json};
+use tokio::io::{AsyncBufReadExt as _, BufReader, Lines};
+use tokio::process::{Child, ChildStdout};
+
+use super::{Case, case};
+use crate::harness::control_plane::Stop;
+use crate::harness::net::{NODES, address};
+use crate::harness::proxy::{SLOW, Tunnel};
+use crate::harness::wait::{self, Limit};
+use crate::harness::{Cluster, node_name};
+
+pub fn cases() -> Vec<Case> {
+    vec![
+        case("matrix::each_pair_cut_in_both_ways", each_pair),
+        case("matrix::row_everything_and_node_down", shapes),
+        case("matrix::forbidden_wrong_certificate_and_slow", odd_answers),
+        case("matrix::a_hang_delays_no_other_pair", hang),
+        case("matrix::api_server_stopped_and_killed", server_down),
+    ]
+}
+
+pub const WHOLE: &str = "... ... ...";
+const SWEEP: Limit = Limit::seconds("sweep", 60);
+
+/// One document of `maint matrix -o json`.
+pub struct Report(pub Value);
+
+impl Report {
+    fn cells(&self) -> &[Value] {
+        self.0["cells"].as_array().map_or(&[], Vec::as_slice)
+    }
+
+    /// Rows of API servers: `.` green, `x` broken, `u` unhealthy, `d` server down, `?` unknown.
+    fn signs(&self) -> String {
+        let sign = |cell: &Value| match cell["verdict"].as_str() {
+            Some("green") => '.',
+            Some("broken") => 'x',
+            Some("unhealthy") => 'u',
+            Some("server-down") => 'd',
+            _ => '?',
+        };
+        self.cells().chunks(NODES).map(|row| row.iter().map(sign).collect()).collect::<Vec<String>>().join(" ")
+    }
+
+    /// It has exactly these cells and this shape, and says these words.
+    pub fn is(&self, signs: &str, shape: &str, words: &str) -> Result<()> {
+        let fits = self.signs() == signs && self.0["shape"] == shape && self.0.to_string().contains(words);
+        ensure!(fits, "wanted `{signs}`, {shape}, `{words}`; got `{}`: {}", self.signs(), self.0);
+        Ok(())
+    }
+
+    /// The places of the cells that took so long or longer.
+    fn slower_than(&self, time: Duration) -> Vec<usize> {
+        let slow = |cell: &Value| cell["milliseconds"].as_u64().map(Duration::from_millis) >= Some(time);
+        self.cells().iter().enumerate().filter(|(_, cell)| slow(cell)).map(|(place, _)| place).collect()
+    }
+}
+
+/// A `maint matrix --watch`, killed on drop.
+pub struct Watch {
+    _child: Child,
+    lines: Lines<BufReader<ChildStdout>>,
+}
+
+impl Watch {
+    /// Starts a `maint matrix -o json` as a watch.
+    pub async fn start(cluster: &Cluster, mut command: Command) -> Result<Self> {
+        command.args(["--watch", "--every", "1s"]).stdout(Stdio::piped());
+        let mut child = cluster.spawn_in_hub(command).await?;
+        Ok(Self { lines: BufReader::new(child.stdout.take().context("no output")?).lines(), _child: child })
+    }
+
+    /// The next sweep in which something changed.
+    pub async fn next(&mut self) -> Result<Report> {
+        Ok(Report(serde_json::from_str(&self.lines.next_line().await?.context("the watch has ended")?)?))
+    }
+}
+
+fn command(cluster: &Cluster, flags: &[&str]) -> Result<Command> {
+    let mut command = Command::new(cluster.maint_binary()?);
+    command.env_clear().env("KUBECONFIG", cluster.kubeconfig_path()).args(["matrix", "-o", "json"]).args(flags);
+    Ok(command)
+}
+
+/// One sweep, which must end with this exit code.
+async fn sweep(cluster: &Cluster, flags: &[&str], exit: i32) -> Result<Report> {
+    let output = cluster.run_in_hub(command(cluster, flags)?, SWEEP).await?;
+    ensure!(output.status.code() == Some(exit), "wanted exit code {exit}: {output:?}");
+    Ok(Report(serde_json::from_slice(&output.stdout)?))
+}
+
+fn pairs() -> impl Iterator<Item = (usize, usize)> {
+    (1..=NODES).flat_map(|i| (1..=NODES).map(move |j| (i, j)))
+}
+
+async fn each_pair(cluster: Arc<Cluster>) -> Result<()> {
+    sweep(&cluster, &[], 0).await?.is(WHOLE, "whole", "")?;
+    let mut cuts = 0;
+    for (i, j) in pairs() {
+        let (server, node) = (node_name(i), node_name(j));
+        let (mut signs, place) = (WHOLE.to_string(), (i - 1) * (NODES + 1) + j - 1);
+        signs.replace_range(place..=place, "x");
+        let words = match i == j {
+            true => format!("both are on one node, where k3s uses no tunnel, so the kubelet of {node}"),
+            false => format!("API server {server} has no session to {node}'s agent"),
+        };
+        for how in [Tunnel::Cut, Tunnel::CutKeepingLive] {
+            cluster.cut(i, &node, how)?;
+            let report = sweep(&cluster, &[], 3).await?;
+            report.is(&signs, "pair", &words)?;
+            let named = &report.0["suspects"][0]["pairs"];
+            ensure!(*named == json!([{ "server": server, "node": node }]), "{how:?}: {named}");
+            let lies = cluster.client(i).await?.plain_healthz(&node).await?.status == 200;
+            ensure!(lies == (how == Tunnel::CutKeepingLive), "{server} to {node}, {how:?}: healthz says ok: {lies}");
+            cluster.mend(i, &node)?;
+            sweep(&cluster, &[], 0).await?.is(WHOLE, "whole", "")?;
+            cuts += 1;
+        }
+    }
+    println!("\nfigure matrix.cuts_named {cuts} cases");
+    Ok(())
+}
+
+async fn shapes(cluster: Arc<Cluster>) -> Result<()> {
+    let cut = |chosen: fn(usize, usize) -> bool| {
+        let state = |i, j| if chosen(i, j) { Tunnel::CutKeepingLive } else { Tunnel::Pass };
+        pairs().try_for_each(|(i, j)| cluster.cut(i, &node_name(j), state(i, j)))
+    };
+    cut(|i, j| i == 2 && j != 2)?;
+    sweep(&cluster, &[], 3).await?.is("... x.x ...", "row", "worker2 came late")?;
+    cut(|i, j| i != j)?;
+    sweep(&cluster, &[], 3).await?.is(".xx x.x xx.", "everything", "not one node")?;
+    cut(|_, _| false)?;
+    cluster.set_kubelet_healthy("worker3", false)?;
+    sweep(&cluster, &[], 3).await?.is("..u ..u ..u", "unhealthy", "syncloop failing")?;
+    cluster.servers_follow(false);
+    cluster.power_off("worker3").await?;
+    sweep(&cluster, &[], 3).await?.is("..x ..x ..x", "column", "no API server reaches the kubelet of node worker3")?;
+    cluster.reconnect("worker3").await
+}
+
+async fn odd_answers(cluster: Arc<Cluster>) -> Result<()> {
+    let no_rights = ["--namespace", "default", "--probe-account", "default"];
+    sweep(&cluster, &no_rights, 4).await?.is("??? ??? ???", "unknown", "needs the right to `get` `nodes/proxy`")?;
+    // A kubelet's port as an API server: its certificate is of another authority.
+    let config = cluster.folder().join("stranger.toml");
+    std::fs::write(&config, format!("[control_plane.api_servers]\nworker2 = \"{}:10250\"\n", address(2)))?;
+    sweep(&cluster, &["--config", &config.to_string_lossy()], 3).await?.is(
+        "... ddd ...",
+        "server-down",
+        "certificate",
+    )?;
+    cluster.cut(1, "worker3", Tunnel::Misrouted)?;
+    sweep(&cluster, &[], 3).await?.is("..x ... ...", "pair", "another kubelet answered")?;
+    cluster.cut(1, "worker3", Tunnel::Slow)?;
+    let report = sweep(&cluster, &[], 0).await?;
+    ensure!(report.slower_than(SLOW) == [2], "{}", report.0);
+    report.is(WHOLE, "whole", "")
+}
+
+async fn hang(cluster: Arc<Cluster>) -> Result<()> {
+    const HANG: Duration = Duration::from_secs(20);
+    const SOON: Duration = Duration::from_secs(5);
+    let (start, before) = (Instant::now(), cluster.connects(3, "worker1")?);
+    let dials = || anyhow::Ok(cluster.connects(3, "worker1")? - before);
+    cluster.cut(3, "worker1", Tunnel::Hang)?;
+    let mut watch = Watch::start(&cluster, command(&cluster, &[])?).await?;
+    let report = watch.next().await?;
+    report.is("... ... x..", "pair", "no answer within 12 s")?;
+    ensure!(report.slower_than(SOON) == [6], "{}", report.0);
+    // While it hangs, another pair of the same API server is seen to go and to come.
+    for (how, signs, shape, words) in [
+        (Tunnel::CutKeepingLive, "... ... xx.", "row", "no tunnel"),
+        (Tunnel::Pass, "... ... x..", "several", "pairs come and go: worker3 to worker2"),
+    ] {
+        cluster.cut(3, "worker2", how)?;
+        tokio::time::timeout(SOON, watch.next()).await.context("the hang delays others")??.is(signs, shape, words)?;
+    }
+    wait::holds(HANG.saturating_sub(start.elapsed()), || async {
+        ensure!(dials()? == 1, "{} probes hang in the API server", dials()?);
+        Ok(())
+    })
+    .await?;
+    cluster.mend(3, "worker1")?;
+    let healed = watch.next().await?;
+    // One more probe: its fresh dial, and a connection for the kubelet's health.
+    ensure!(healed.signs() == WHOLE && dials()? <= 3, "after {} dials: {}", dials()?, healed.0);
+    Ok(())
+}
+
+/// A stopped server leaves the EndpointSlice at once and a killed one stays in it: both are still expected.
+async fn server_down(cluster: Arc<Cluster>) -> Result<()> {
+    for how in [Stop::Term, Stop::Kill] {
+        cluster.stop_apiserver(3, how).await?;
+        sweep(&cluster, &[], 3).await?.is("... ... ddd", "server-down", "API server worker3 does not answer")?;
+        sweep(&cluster, &["--node", "worker1"], 3).await?;
+        cluster.start_apiserver(3)?;
+        cluster.plane.wait_ready().await?;
+        sweep(&cluster, &[], 0).await?.is(WHOLE, "whole", "")?;
+    }
+    Ok(())
+}

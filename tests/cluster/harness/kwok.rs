@@ -1,0 +1,80 @@
+//! A thousand more nodes, played by kwok in the hub: each has an address of its own, a lease and a kubelet's port.
+
+use std::net::{IpAddr, Ipv4Addr};
+
+use anyhow::{Result, ensure};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
+use serde_json::{Value, json};
+
+use super::binaries::Binaries;
+use super::process::{Process, Spec};
+use super::wait::{self, Limit};
+use super::{Cluster, objects, target_folder};
+
+/// With the three others they are 1,000.
+pub const NODES: u16 = 997;
+const RANGE: &str = "10.78.0.0/16";
+const ALL: &str = "/api/v1/nodes?labelSelector=test%3Dkwok";
+const READY: Limit = Limit::seconds("kwok-nodes", 300);
+
+/// The address of a node, counted from 0.
+pub fn address(index: u16) -> Ipv4Addr {
+    let [high, low] = (index + 1).to_be_bytes();
+    Ipv4Addr::new(10, 78, high, low)
+}
+
+/// Whether an address is one of those.
+pub fn has(ip: IpAddr) -> bool {
+    matches!(ip, IpAddr::V4(ip) if (address(0)..address(NODES)).contains(&ip))
+}
+
+/// Builds kwok where it is missing, starts it, and waits until its nodes are Ready.
+pub async fn start(cluster: &Cluster) -> Result<Process> {
+    let program = tokio::task::spawn_blocking(|| Binaries::kwok(&target_folder())).await??;
+    cluster.network.answer_in_hub(RANGE)?;
+    let client = &cluster.client(1).await?;
+    let create = |index| async move { client.create("/api/v1/nodes", &node(index)).await.map(drop) };
+    let arguments = vec![
+        format!("HOME={}", cluster.folder().display()),
+        program.display().to_string(),
+        "-v=ERROR".to_string(),
+        format!("--kubeconfig={}", cluster.kubeconfig_of("harness-3").display()),
+        format!("--config={}/tests/cluster/kwok/stages.yaml", env!("CARGO_MANIFEST_DIR")),
+        "--manage-nodes-with-label-selector=test=kwok".to_string(),
+        "--node-port=10250".to_string(),
+        "--node-lease-duration-seconds=40".to_string(),
+        format!("--tls-cert-file={}", cluster.pki.file("kwok.crt").display()),
+        format!("--tls-private-key-file={}", cluster.pki.file("kwok.key").display()),
+    ];
+    let spec =
+        Spec { name: "kwok".into(), namespace: cluster.hub_path(), hostname: None, program: "env".into(), arguments };
+    let mut process = Process::spawn(&spec, &cluster.run)?;
+    stream::iter(0..NODES).map(create).buffer_unordered(4).try_collect::<()>().await?;
+    ensure!(process.exited().is_none(), "kwok has ended, see {}", cluster.run.log("kwok").display());
+    wait::until(READY, "kwok's nodes to be Ready", || async {
+        let ready = client.list(ALL).await?.iter().filter(|node| objects::is_true(node, "Ready")).count();
+        ensure!(ready == usize::from(NODES), "{ready} are");
+        Ok(Some(()))
+    })
+    .await?;
+    Ok(process)
+}
+
+/// Deletes its nodes; their leases follow them.
+pub async fn remove(cluster: &Cluster) -> Result<()> {
+    let client = cluster.client(1).await?.with_limit(READY.length);
+    wait::until(READY, "kwok's nodes to go", || async { client.delete(ALL, None).await.map(Some) }).await
+}
+
+fn node(index: u16) -> Value {
+    json!({
+        "apiVersion": "v1", "kind": "Node",
+        "metadata": { "name": format!("kwok-{index:03}"), "labels": { "test": "kwok" } },
+        "spec": { "taints": [{ "key": "kwok", "effect": "NoSchedule" }] },
+        "status": {
+            "addresses": [{ "type": "InternalIP", "address": address(index) }],
+            "daemonEndpoints": { "kubeletEndpoint": { "Port": 10250 } },
+            "nodeInfo": { "bootID": format!("boot-{index}") },
+        },
+    })
+}
