@@ -207,6 +207,10 @@ fn about(asked: &Asked<'_>) -> Settings {
     // That a run may start beside some broken workers does not make them whole.
     settings.limits.max_unavailable = 1;
     settings.limits.ignore_nodes.retain(|name| !asked.nodes.contains(name));
+    // Alerts that are to stop a start say nothing of whether the cluster is whole.
+    if !settings.alerts.moments.contains(&Moment::Settle) {
+        settings.gates.insert(GateId::Alerts, crate::api::Policy::Off);
+    }
     if !asked.nodes.is_empty() {
         let names = asked.facts.nodes.good().map(|node| &node.metadata.name);
         let others = names.filter(|name| !asked.nodes.contains(name)).cloned();

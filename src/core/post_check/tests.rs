@@ -395,3 +395,13 @@ fn everything_that_is_read_is_asked_for() {
     }
     assert!(!sources.contains(&SourceId::TargetPods), "no list of all pods");
 }
+
+#[test]
+fn alerts_count_only_where_they_are_asked_at_settle() {
+    let mut case = world().case();
+    case.settings.gates.insert(GateId::Alerts, Policy::Require);
+    for (moment, asked) in [(Moment::Start, false), (Moment::Settle, true)] {
+        case.settings.alerts.moments = vec![moment];
+        assert_eq!(check(&case, &[], false).lines.iter().any(|line| line.id == "alerts"), asked, "{moment}");
+    }
+}

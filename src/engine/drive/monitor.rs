@@ -70,13 +70,12 @@ impl<O: Observe, F, R> Monitor<O, F, R> {
                     matches!(error, WriteError::Transport(_) | WriteError::NotRead(_) | WriteError::TimedOut { .. });
                 memory.interrupted(unanswered.then(|| clock.now()))
             });
-            let mut next = clock.instant() + wait;
-            clock.sleep(LEAST).await;
+            let (soonest, mut next) = (clock.instant() + LEAST, clock.instant() + wait);
             loop {
                 tokio::select! {
                     biased;
                     () = clock.sleep_until(next) => break,
-                    () = servers_changed.notified() => break,
+                    () = servers_changed.notified() => next = soonest,
                     () = mail.came_back() => if self.reports(&mut mail).await.is_err() {
                         next = next.min(clock.instant() + PAUSE);
                     },
