@@ -392,11 +392,11 @@ impl Scene {
         self.world.of(SourceId::TargetPods).push(pod);
         let remove = wanted_on.is_none();
         if same || remove {
-            self.coming.push((later(self.now, 3), Coming::Sentinel { remove }));
+            self.coming.push((later(self.now, 3), Coming::Sentinel { remove, too_late: false }));
         }
     }
 
-    pub(super) fn sentinel_pod_ends(&mut self, remove: bool) {
+    pub(super) fn sentinel_pod_ends(&mut self, remove: bool, too_late: bool) {
         let fails = self.cluster.action_fails;
         for source in [SourceId::ActionPods, SourceId::TargetPods] {
             for pod in self.world.of(source) {
@@ -413,7 +413,7 @@ impl Scene {
         if remove {
             kured.wants &= !kured.made_by_us;
             kured.made_by_us = false;
-        } else if !kured.wants {
+        } else if !kured.wants && !too_late {
             kured.wants = true;
             kured.made_by_us = true;
         }

@@ -180,3 +180,19 @@ fn a_spoilt_record_never_makes_it_act() {
     }
     assert!(tried > 500, "{tried}");
 }
+
+#[test]
+fn a_boot_at_any_turn_leaves_no_sentinel() {
+    for turns in 0..16 {
+        let mut play = Play::new(by_kured_by_hand());
+        quiet_kured(&mut play.scene);
+        play.scene.kured().wants = false;
+        for _ in 0..turns {
+            play.turn();
+        }
+        power_loss(&mut play);
+        play.run();
+        end_well(&mut play);
+        play.assert_nothing_left(&format!("after {turns} turns"));
+    }
+}

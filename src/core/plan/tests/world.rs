@@ -68,7 +68,7 @@ pub(super) enum Coming {
     PodGone(usize),
     ActionEnds,
     Kured(Next, u64),
-    Sentinel { remove: bool },
+    Sentinel { remove: bool, too_late: bool },
 }
 
 /// The world and the record.
@@ -233,7 +233,7 @@ impl Scene {
                 }
                 Coming::NodeBack => self.boot_at(at),
                 Coming::Kured(next, process) => self.kured_does(at, next, process),
-                Coming::Sentinel { remove } => self.sentinel_pod_ends(remove),
+                Coming::Sentinel { remove, too_late } => self.sentinel_pod_ends(remove, too_late),
                 Coming::PodGone(number) => {
                     let uid = format!("uid-web-{number}");
                     self.world.of(SourceId::TargetPods).retain(|pod| pod["metadata"]["uid"] != json!(uid));
@@ -257,6 +257,12 @@ impl Scene {
 
     fn boot_at(&mut self, at: Timestamp) {
         self.boots += 1;
+        // The pod that makes the sentinel compares the boot ID when it runs, not when it is created.
+        for (_, coming) in &mut self.coming {
+            if let Coming::Sentinel { too_late, .. } = coming {
+                *too_late = true;
+            }
+        }
         let boot = format!("boot-new-{}", self.boots);
         if let Some(node) = self.find(TARGET) {
             node["status"]["nodeInfo"]["bootID"] = json!(boot);
