@@ -29,6 +29,7 @@ impl Database {
         let client = cluster.admin(1, OPERATOR).await?;
         let database = Self { client, namespace: namespace.to_string(), primary_node: nodes[0].to_string() };
         objects::create_crd(&database.client, &crd()).await?;
+        remove_leftovers(&cluster.client(1).await?).await?;
         let owner = json!({ "apiVersion": "postgresql.cnpg.io/v1", "kind": "Cluster", "metadata": { "name": "db" },
             "spec": { "instances": 2 }, "status": status("db-1", 2) });
         let owner = database.client.create(&database.clusters(), &owner).await?;
@@ -77,6 +78,17 @@ impl Database {
             Ok(())
         })
     }
+}
+
+/// A reset takes the kind away and leaves its objects in etcd: those of earlier cases are back with it.
+async fn remove_leftovers(client: &Client) -> Result<()> {
+    const GROUP: &str = "/apis/postgresql.cnpg.io/v1";
+    let listed = || async { client.list(&format!("{GROUP}/clusters")).await.map(Some) };
+    for left in wait::until(wait::SERVER_READY, "the storage of the new kind", listed).await? {
+        let [namespace, name] = ["namespace", "name"].map(|key| left["metadata"][key].as_str().unwrap_or(""));
+        client.delete(&format!("{GROUP}/namespaces/{namespace}/clusters/{name}"), None).await?;
+    }
+    Ok(())
 }
 
 /// The status of a cluster of two instances, so many of which are ready.

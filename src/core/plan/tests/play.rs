@@ -285,7 +285,11 @@ impl Play {
             // It stopped between the write and the act: the next look asks for the same.
             let mut next = record.clone();
             next.status = Some(decided.status.clone());
-            let again = self.decide(&next, facts, &self.scene.answers);
+            let mut again = self.decide(&next, facts, &self.scene.answers);
+            if before == Phase::Verifying && was.node != is.node {
+                // It began anew for another boot: only the next look gets to a new leader's stamp on the node.
+                again.acts.retain(|act| !matches!(act, Act::Cordon { .. }));
+            }
             assert_eq!(own(&again), own(decided), "asked again after a crash between write and act, in {before}");
         }
     }

@@ -1,6 +1,7 @@
 //! What holds for whatever happens: random events at random times, and records that somebody spoilt.
 
 use proptest::prelude::*;
+use proptest::test_runner::RngSeed;
 
 use super::canary::{Fate, WELL};
 use super::kured::*;
@@ -68,7 +69,8 @@ fn end_well(play: &mut Play) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 160, failure_persistence: None, ..ProptestConfig::default() })]
+    // The same cases for whoever has to repeat a failure; PROPTEST_RNG_SEED and PROPTEST_CASES give others.
+    #![proptest_config(ProptestConfig { cases: 160, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
 
     #[test]
     fn whatever_happens_it_ends_and_leaves_nothing(
@@ -195,4 +197,20 @@ fn a_boot_at_any_turn_leaves_no_sentinel() {
         end_well(&mut play);
         play.assert_nothing_left(&format!("after {turns} turns"));
     }
+}
+
+#[test]
+fn a_new_leader_that_finds_another_boot_and_no_lock_goes_on() {
+    let mut play = Play::new(program_restart());
+    quiet_kured(&mut play.scene);
+    play.scene.kured().wants = false;
+    for (turns, event) in [(8, blind as fn(&mut Play)), (0, new_leader), (8, wipe_lock)] {
+        for _ in 0..turns {
+            play.turn();
+        }
+        event(&mut play);
+    }
+    play.scene.kured().meddled = true;
+    end_well(&mut play);
+    play.assert_nothing_left("a new leader");
 }
