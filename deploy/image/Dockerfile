@@ -10,7 +10,7 @@ COPY src src
 COPY config config
 COPY runbooks runbooks
 COPY tests tests
-RUN cargo build --locked --profile dist --bin maint && cp target/dist/maint /usr/local/bin/maint
+RUN cargo build --locked --release --bin maint && cp target/release/maint /usr/local/bin/maint
 
 FROM scratch
 # For webhooks; the cluster's own authority comes with the pod's service account.

@@ -23,6 +23,8 @@ pub mod planted;
 pub mod post_check;
 pub mod preview;
 pub mod report;
+#[cfg(test)]
+mod sample;
 pub mod state;
 pub mod windows;
 

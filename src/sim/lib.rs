@@ -15,6 +15,8 @@ pub mod night;
 #[cfg(feature = "planted")]
 mod planted;
 pub mod random;
+#[cfg(test)]
+mod sample;
 pub mod store;
 pub mod sweep;
 pub mod trace;

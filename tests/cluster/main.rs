@@ -9,16 +9,7 @@
     reason = "real processes need real time; a harness talks; its verbs read alike"
 )]
 
-#[path = "cases/mod.rs"]
 mod cases;
-#[allow(dead_code, reason = "shared with the bench, which measures the rest of the table")]
-#[path = "../bench/drain/mod.rs"]
-mod drain;
-#[allow(dead_code, reason = "shared with the example, and cases use what they need")]
-#[path = "harness/mod.rs"]
-mod harness;
-#[path = "kured/mod.rs"]
-mod kured;
 
 use std::process::ExitCode;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -26,6 +17,7 @@ use std::time::{Duration, Instant};
 
 use anyhow::anyhow;
 use libtest_mimic::{Arguments, Failed, Trial};
+use maint_cluster::{drain, harness};
 
 use cases::Case;
 use harness::Cluster;
@@ -35,24 +27,23 @@ use harness::trials::{self, Shared};
 static TIMES: Mutex<Vec<(&str, Duration, Duration)>> = Mutex::new(Vec::new());
 
 fn main() -> ExitCode {
-    if let Some(code) = kured::hidden_mode() {
-        return code;
-    }
     let arguments = Arguments::from_args();
     let cluster = Shared::default();
-    let trials: Vec<_> = cases::all()
+    let all = cases::all();
+    if let Some(name) = cases::PER_COMMIT.iter().find(|name| all.iter().all(|case| case.name != **name)) {
+        eprintln!("error: PER_COMMIT names {name}, which is not a case");
+        return ExitCode::FAILURE;
+    }
+    let trials: Vec<_> = all
         .into_iter()
         .map(|case| {
             let cluster = cluster.clone();
+            let is_deferred = arguments.filter.is_none() && !cases::PER_COMMIT.contains(&case.name);
             Trial::test(case.name, move || run(&case, cluster.get().ok_or("there is no cluster")?))
+                .with_ignored_flag(is_deferred)
         })
         .collect();
-    trials::run(arguments, &cluster, trials, || {
-        print_times();
-        if cases::check::rows() > 0 {
-            println!("figure cases.check {} cases", cases::check::rows());
-        }
-    })
+    trials::run(arguments, &cluster, trials, print_times)
 }
 
 /// Where a run's time went. libtest-mimic prints results itself and has no place for it there.

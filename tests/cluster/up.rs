@@ -9,18 +9,13 @@
     reason = "real processes need real time; a harness talks; its verbs read alike"
 )]
 
-#[allow(dead_code, reason = "shared with the tests, which use the rest")]
-#[path = "harness/mod.rs"]
-mod harness;
-#[path = "kured/mod.rs"]
-mod kured;
-
 use std::io::{BufRead as _, BufReader, Write as _};
 use std::os::unix::net::UnixStream;
 use std::process::ExitCode;
 use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, bail};
+use maint_cluster::harness;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _};
 use tokio::net::UnixListener;
 use tokio::sync::Notify;
@@ -33,7 +28,7 @@ use harness::proxy::Tunnel;
 use harness::{Cluster, node_index, node_name, objects};
 
 const HELP: &str = "\
-verbs, to be given to a second `cargo run --features cluster --example cluster --`:
+verbs, to be given to a second `cargo run -p maint-cluster --bin control-plane --`:
   status                                  nodes, servers, tunnels
   cut SERVER NODE [drop|keep|hang]        break a tunnel: drop live connections (default), keep them, or hang
   mend [SERVER NODE]                      make one tunnel or all of them whole
@@ -51,9 +46,6 @@ verbs, to be given to a second `cargo run --features cluster --example cluster -
   down                                    end the cluster";
 
 fn main() -> ExitCode {
-    if let Some(code) = kured::hidden_mode() {
-        return code;
-    }
     let words: Vec<String> = std::env::args().skip(1).collect();
     let result = match words.first().map(String::as_str) {
         Some("up") => up(),

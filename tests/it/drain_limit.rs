@@ -1,6 +1,6 @@
-//! How fast a drain can be at best, as the bench of the drain computes it (`tests/bench/drain/limit.rs`).
+//! How fast a drain can be at best, as the bench of the drain computes it (`tests/cluster/drain/limit.rs`).
 
-#[path = "../bench/drain/limit.rs"]
+#[path = "../cluster/drain/limit.rs"]
 mod limit;
 
 use limit::{Allowed, Pod, Seen, Unseen, lag, limit, median, own_times, replacement_time};

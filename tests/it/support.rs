@@ -90,3 +90,8 @@ macro_rules! assert_run {
     };
 }
 pub(crate) use assert_run;
+
+/// A fixed sample by default, and the full size with `MAINT_TEST_FULL=1`.
+pub fn sample_or_full<T>(sample: T, full: T) -> T {
+    if std::env::var_os("MAINT_TEST_FULL").is_some() { full } else { sample }
+}

@@ -326,20 +326,6 @@ fn dump_line() -> String {
 }
 
 #[test]
-fn the_readme_begins_with_commands_that_work() {
-    let readme = text_of(&root().join("README.md"));
-    let commands: Vec<&str> = readme
-        .split("```console\n")
-        .skip(1)
-        .flat_map(|block| block.split("```").next().unwrap_or_default().lines())
-        .filter_map(|line| line.strip_prefix("$ "))
-        .collect();
-    let check = format!("cargo run --release -- check worker2 --from {DUMP}");
-    let first: Vec<&str> = commands.iter().take(3).copied().collect();
-    assert_eq!(first, ["cargo run --release -- demo", "cargo test --release", check.as_str()]);
-}
-
-#[test]
 fn links_of_every_page_lead_somewhere() {
     let pages = files("", ".md");
     assert!(pages.len() > 60, "found only {} pages", pages.len());

@@ -222,7 +222,6 @@ fn look(budget: &PodDisruptionBudget, entries: &[&Entry<'_>]) -> BudgetLook {
     let pods = takers(entries);
     let operator = Operator::of_budget(budget).or_else(|| entries.iter().find_map(|entry| entry.operator));
     let allowed = budget.disruptions_allowed;
-    let name = budget.metadata.full_name();
     let (verdict, why, advice) = if pods == 0 {
         (Verdict::Free, "no pod here takes one of what it allows".to_owned(), String::new())
     } else {
@@ -233,7 +232,8 @@ fn look(budget: &PodDisruptionBudget, entries: &[&Entry<'_>]) -> BudgetLook {
         Verdict::Free => Some(0),
         Verdict::Permanent | Verdict::Now => None,
     };
-    debug_assert!(!name.is_empty(), "a budget has a name");
+    #[cfg(test)]
+    assert!(!budget.metadata.name.is_empty(), "a budget has a name");
     BudgetLook {
         namespace: budget.metadata.namespace.clone(),
         name: budget.metadata.name.clone(),

@@ -23,8 +23,6 @@ mod warnings;
 mod waves;
 
 #[cfg(test)]
-mod items;
-#[cfg(test)]
 mod model;
 #[cfg(test)]
 mod testing;

@@ -225,7 +225,7 @@ fn send(world: &mut World, answers: &mut Answers, found: &Next) {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 64, ..ProptestConfig::default() })]
+    #![proptest_config(crate::sample::properties(64))]
     #[test]
     fn whatever_is_answered_nothing_is_sent_in_vain_and_every_pod_goes_in_the_end(
         pods in pods(), first in 0..3_i64, second in 1..4_i64, chances in prop::collection::vec(chance(), 1..20),

@@ -377,7 +377,7 @@ fn without_faults_one_leads() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(crate::sample::properties(512))]
 
     /// Clocks differ by up to a tenth each way.
     #[test]

@@ -251,7 +251,7 @@ fn what_a_moment_needs_is_what_its_gates_declare() {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 256, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(crate::sample::properties(256))]
 
     /// Any sources failing, any target, moment and trigger: nothing that was read and failed passes, the answer is
     /// the same twice, and its reason is declared (`ask` checks that).

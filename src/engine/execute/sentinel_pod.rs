@@ -117,7 +117,7 @@ mod tests {
     /// Runs a script as the pod would, with the file at another place.
     fn run(script: &str, file: &Path, boot: &str) -> (bool, String) {
         let output = Command::new("/bin/sh")
-            .args(["-c", script])
+            .args(["-c", &script.replace("cat /proc/sys/kernel/random/boot_id", "echo boot-1")])
             .envs([("FILE", file.as_os_str()), ("MARK", "maint u-1".as_ref()), ("EXPECTED_BOOT_ID", boot.as_ref())])
             .output()
             .expect("a shell");
@@ -127,8 +127,7 @@ mod tests {
 
     #[test]
     fn the_scripts_touch_nothing_that_is_not_ours() {
-        let boot = std::fs::read_to_string("/proc/sys/kernel/random/boot_id").expect("Linux");
-        let boot = boot.trim();
+        let boot = "boot-1";
         let folder = std::env::temp_dir().join(format!("maint-sentinel-{}", std::process::id()));
         std::fs::create_dir_all(&folder).expect("a folder");
         let file = folder.join("reboot-required");

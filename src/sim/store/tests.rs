@@ -458,25 +458,6 @@ async fn the_same_answers_over_a_socket() {
     assert_eq!(cluster.lock().trace.steps().last().map(|step| step.client.clone()).as_deref(), Some("kubectl"));
 }
 
-#[test]
-#[expect(clippy::disallowed_methods, reason = "a measurement of real time")]
-fn writes_per_second() {
-    const WRITES: u32 = 20_000;
-    let now = "2026-11-30T02:00:00Z".parse().expect("a time");
-    let mut store = super::Store::new(1, now);
-    let kind = store.kinds().find("", "v1", "configmaps").cloned().expect("built in");
-    let context = Context::new(now, "test");
-    let start = std::time::Instant::now();
-    let body = json!({"metadata": {"name": "a"}, "data": {}});
-    store.create(&kind, "default", body, &context).expect("created");
-    for index in 0..WRITES {
-        let patch = json!({"data": {"key": index.to_string()}});
-        let form = super::patch::Form::Merge;
-        store.patch(&kind, "default", "a", form, &patch, super::Part::Main, &context).expect("patched");
-    }
-    println!("figure store.patches_per_second {:.0} 1/s", f64::from(WRITES) / start.elapsed().as_secs_f64());
-}
-
 #[tokio::test(start_paused = true)]
 async fn a_fresh_definition_answers_429_until_its_storage_is_there() {
     let cluster = cluster();
@@ -494,6 +475,7 @@ async fn a_fresh_definition_answers_429_until_its_storage_is_there() {
 }
 
 /// kube's own watcher goes on after a cut and after a forgotten revision.
+#[cfg(feature = "kube-watcher")]
 #[tokio::test(start_paused = true)]
 async fn the_real_watcher_recovers() {
     use std::pin::pin;
@@ -535,6 +517,7 @@ async fn the_real_watcher_recovers() {
     assert_eq!(*seen.borrow(), ["watched", "cut", "last"]);
 }
 
+#[cfg(feature = "kube-watcher")]
 async fn next<S: kube::runtime::WatchStreamExt + Unpin>(stream: &mut S) -> Option<S::Item> {
     std::future::poll_fn(|context| std::pin::Pin::new(&mut *stream).poll_next(context)).await
 }

@@ -29,7 +29,7 @@ pub fn cases() -> Vec<Case> {
 
 async fn kubectl_works_on_it(cluster: Arc<Cluster>) -> Result<()> {
     let home = tempfile::tempdir()?;
-    let mut demo = Command::new(env!("CARGO_BIN_EXE_maint"))
+    let mut demo = Command::new(cluster.maint_binary())
         .args(["demo", "--speed", "100000", "--scenario", "smooth", "--serve"])
         .env("TMPDIR", home.path())
         .stdout(Stdio::piped())

@@ -37,7 +37,7 @@ const KURED: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets/kured";
 pub async fn apply(cluster: &Cluster, folder: &str, flags: &[&str]) -> Result<()> {
     let mut command = Command::new(cluster.kubectl());
     command
-        .current_dir(env!("CARGO_MANIFEST_DIR"))
+        .current_dir(crate::harness::binaries::ROOT)
         .env("KUBECONFIG", cluster.kubeconfig_path())
         .env("HOME", cluster.folder())
         .args(["apply", "--server-side", "-k", folder])

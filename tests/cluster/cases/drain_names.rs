@@ -8,17 +8,18 @@ use tokio::task::AbortHandle;
 
 use super::drain_run::{Drain, NAMESPACE, PODS, accepted, lone_pod, ready, uid_in};
 use super::run::NODE;
-use super::{Case, case, long};
+use super::{Case, case};
 use crate::harness::admission::{Admission, Verdict};
 use crate::harness::client::Client;
 use crate::harness::{Cluster, wait};
 
 pub fn cases() -> Vec<Case> {
-    let mut all = vec![case("drain::a_successor_outlives_the_eviction_of_its_predecessor", successor_outlives)];
-    // Where the controller puts a pod back later than the drain looks, the node was drained before that: this asks for a
-    // controller that is quick.
-    all.extend(long(vec![case("drain::successors_go_in_their_own_names", successors_go_in_their_own_names)]));
-    all
+    vec![
+        case("drain::a_successor_outlives_the_eviction_of_its_predecessor", successor_outlives),
+        // Where the controller puts a pod back later than the drain looks, the node was drained before that: this asks for a
+        // controller that is quick.
+        case("drain::successors_go_in_their_own_names", successors_go_in_their_own_names),
+    ]
 }
 
 /// While the eviction of a pod is on its way, that pod is replaced by another of its name, which is to stay.

@@ -14,18 +14,14 @@ use crate::harness::cnpg::{Database, OPERATOR};
 use crate::harness::{Cluster, wait};
 
 pub fn cases() -> Vec<Case> {
-    let mut all = vec![
+    vec![
         case("drain::a_primary_goes_when_its_operator_has_moved_it", operator_moves_the_primary),
         case("drain::a_finalizer_is_named_and_waited_for", finalizer_is_taken_off),
         case("drain::a_finalizer_that_stays_ends_it_at_the_deadline", finalizer_stays),
         case("drain::a_job_is_left_to_finish", job_finishes),
         case("drain::a_webhook_refuses_twice_and_holds_nobody_else", webhook_refuses_twice),
-    ];
-    all.extend(super::long(vec![case(
-        "drain::a_pod_that_does_not_end_for_a_minute_is_called_stuck",
-        finalizer_for_long,
-    )]));
-    all
+        case("drain::a_pod_that_does_not_end_for_a_minute_is_called_stuck", finalizer_for_long),
+    ]
 }
 
 /// The budget of a primary allows nothing until its operator has moved it, which it does when it sees the cordon.

@@ -39,21 +39,19 @@ use anyhow::Result;
 
 use super::kured_partner::{AUTO, Partners};
 use super::run::workload;
-use super::{Case, case, long};
+use super::{Case, case};
 use crate::harness::Cluster;
 use crate::harness::maint::Maint;
 use crate::harness::service::Way;
 use crate::harness::wait::Limit;
 
 pub fn cases() -> Vec<Case> {
-    let mut all = vec![
+    vec![
         case("kured::nobody_answers_and_nobody_reboots", answers::nobody),
         case("kured::a_stranger_asks_for_a_healthy_node", answers::stranger),
         case("kured::locks_of_others_start_nothing", locks::of_others),
         case("kured::a_go_is_withdrawn_before_the_lock", locks::withdrawn),
         case("kured::leader_changes_between_go_and_lock", leaders::changes),
-    ];
-    all.extend(long(vec![
         case("kured::a_slow_answer_is_waited_for", answers::slow),
         case("kured::both_replicas_go_in_the_middle", answers::both_go),
         case("kured::its_question_hangs_after_the_cordon", answers::hangs),
@@ -75,9 +73,7 @@ pub fn cases() -> Vec<Case> {
         case("kured::its_api_server_stops", acts::api_server_stops),
         case("kured::it_asks_once_an_hour", acts::once_an_hour),
         case("kured::it_goes_and_nobody_starts_it_anew", acts::gone),
-    ]));
-    println!("figure kured.cluster_faults {} cases", all.len());
-    all
+    ]
 }
 
 /// The node that wishes; the replicas begin with the API servers of the other two.

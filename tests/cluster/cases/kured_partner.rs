@@ -49,7 +49,7 @@ pub async fn apply_kured(cluster: &Cluster, changes: &[(&str, &str)]) -> Result<
     );
     fs::write(folder.join("kured-ds.yaml"), raw.to_string())?;
     let component =
-        format!("{}{}", up_from(&folder.canonicalize()?), concat!(env!("CARGO_MANIFEST_DIR"), "/deploy/kured"));
+        format!("{}{}", up_from(&folder.canonicalize()?), concat!(env!("CARGO_MANIFEST_DIR"), "/../../deploy/kured"));
     let overlay = json!({ "apiVersion": "kustomize.config.k8s.io/v1beta1", "kind": "Kustomization",
         "resources": ["kured-ds.yaml"], "components": [component] });
     fs::write(folder.join("kustomization.yaml"), overlay.to_string())?;

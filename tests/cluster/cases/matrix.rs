@@ -84,7 +84,7 @@ impl Watch {
 }
 
 fn command(cluster: &Cluster, flags: &[&str]) -> Result<Command> {
-    let mut command = Command::new(cluster.maint_binary()?);
+    let mut command = Command::new(cluster.maint_binary());
     command.env_clear().env("KUBECONFIG", cluster.kubeconfig_path()).args(["matrix", "-o", "json"]).args(flags);
     Ok(command)
 }

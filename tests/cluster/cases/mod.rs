@@ -53,14 +53,29 @@ where
     Case { name, limit: Limit::seconds("case", 240), run: Box::new(move |cluster| Box::pin(run(cluster))) }
 }
 
-/// What takes minutes of its own: only where `MAINT_CLUSTER_LONG` is set, as `.ci/run --full` does.
-fn long(cases: Vec<Case>) -> Vec<Case> {
-    if std::env::var_os("MAINT_CLUSTER_LONG").is_some() { cases } else { Vec::new() }
-}
+/// One case per feature. The others run with `--include-ignored`, or when a filter names them.
+pub const PER_COMMIT: &[&str] = &[
+    "conformance::real_server",
+    "demo::kubectl_works_on_it",
+    "matrix::each_pair_cut_in_both_ways",
+    "check::healthy",
+    "check::volume_rebuilding",
+    "check::pods_forbidden",
+    "check::dump_by_the_line_of_the_readme",
+    "post_check::cut_tunnel",
+    "run::pod_reboots_a_node",
+    "run::service_restart_evicts_nothing",
+    "run::halt_while_draining",
+    "drain::a_webhook_refuses_twice_and_holds_nobody_else",
+    "deploy::manifests_are_accepted_without_a_warning",
+    "deploy::people_have_their_verbs_and_nothing_else",
+    "pod_log::least_rights",
+    "kured::leader_changes_between_go_and_lock",
+];
 
 /// Every case, in the order in which they run.
 pub fn all() -> Vec<Case> {
-    let all: Vec<Case> = [
+    [
         plane::cases(),
         conformance::cases(),
         demo::cases(),
@@ -79,7 +94,5 @@ pub fn all() -> Vec<Case> {
     ]
     .into_iter()
     .flatten()
-    .collect();
-    println!("figure cases.kured {} cases", all.iter().filter(|case| case.name.starts_with("kured::")).count());
-    all
+    .collect()
 }

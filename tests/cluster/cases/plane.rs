@@ -38,7 +38,10 @@ async fn servers(cluster: Arc<Cluster>) -> Result<()> {
     for i in 1..=NODES {
         let client = cluster.client(i).await?;
         let version = client.get("/version").await?;
-        ensure!(version["gitVersion"] == KUBERNETES, "server {i}: {version}");
+        ensure!(
+            version["gitVersion"].as_str().is_some_and(|text| text.starts_with(KUBERNETES)),
+            "server {i}: {version}"
+        );
         let listed = listed_servers(&client).await?;
         ensure!(listed.len() == NODES, "server {i} lists {listed:?}");
         // Each has an identity of its own, which it would not have on a shared hostname.
@@ -293,7 +296,7 @@ async fn program_in_hub(cluster: Arc<Cluster>) -> Result<()> {
     let output = cluster.run_in_hub(command, wait::SHORT).await?;
     let text = String::from_utf8_lossy(&output.stdout).into_owned();
     ensure!(output.status.success() && text == "node/worker1\nnode/worker2\nnode/worker3\n", "{output:?}");
-    ensure!(cluster.maint_binary()?.is_file(), "no `maint` program");
+    ensure!(cluster.maint_binary().is_file(), "no `maint` program");
     // A service account's token works at every server, with the rights that it has: none.
     let file = cluster.kubeconfig_for("default", "default").await?;
     let mut command = std::process::Command::new(cluster.kubectl());

@@ -10,7 +10,7 @@ use serde_json::json;
 
 use super::deploy::apply;
 use super::matrix::Watch;
-use super::{Case, case, long};
+use super::{Case, case};
 use crate::harness::client::Client;
 use crate::harness::control_plane::Stop;
 use crate::harness::maint::{Maint, NAMESPACE, REPLICAS, wait_served};
@@ -21,12 +21,11 @@ use crate::harness::wait::{self, Limit};
 use crate::harness::{Cluster, node_name};
 
 pub fn cases() -> Vec<Case> {
-    let mut all = vec![case("pod_log::least_rights", least_rights)];
-    all.extend(long(vec![
+    vec![
+        case("pod_log::least_rights", least_rights),
         Case { limit: PERIODS, ..case("pod_log::verdicts_and_delay", verdicts) },
         Case { limit: PERIODS, ..case("pod_log::a_run_counts_each_dial_once", run) },
-    ]));
-    all
+    ]
 }
 
 const PERIODS: Limit = Limit::seconds("periods", 600);

@@ -38,7 +38,7 @@ async fn run_pod(cluster: &Cluster, udp: Reply) -> Result<()> {
     ensure!(pod["metadata"]["ownerReferences"][0]["name"] == NAME, "{pod}");
     let (container, server) = (&pod["spec"]["containers"][0], Server::bind().await?);
     let file = cluster.folder().join("termination-log");
-    let mut command = Command::new(cluster.maint_binary()?);
+    let mut command = Command::new(cluster.maint_binary());
     for word in container["args"].as_array().context("no arguments")? {
         let word = if *word == container["terminationMessagePath"] { file.to_str() } else { word.as_str() };
         command.arg(word.context("no text")?);

@@ -278,13 +278,12 @@ impl Node {
 
     /// Nothing of this program's environment reaches the process.
     fn start(&self) -> Result<()> {
-        let own = std::env::current_exe()?;
         let path = std::env::var("PATH").unwrap_or_default();
         let mut arguments = vec!["-i".to_string(), format!("PATH={path}")];
         arguments.push(format!("KUBERNETES_SERVICE_HOST={}", address(self.index)));
         arguments.push("KUBERNETES_SERVICE_PORT=6443".to_string());
         arguments.push(format!("KURED_NODE_ID={}", node_name(self.index)));
-        arguments.extend([own.display().to_string(), crate::kured::WORD.to_string()]);
+        arguments.push(self.cluster.binaries.built("fake-kured").display().to_string());
         // Of two flags of a name the last one counts: nothing may lead out of here.
         arguments.extend(self.flags.iter().cloned());
         arguments.push(format!("--credentials={}", self.folder.display()));

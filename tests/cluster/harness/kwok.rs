@@ -9,7 +9,7 @@ use serde_json::{Value, json};
 use super::binaries::Binaries;
 use super::process::{Process, Spec};
 use super::wait::{self, Limit};
-use super::{Cluster, objects, target_folder};
+use super::{Cluster, objects};
 
 /// With the three others they are 1,000.
 pub const NODES: u16 = 997;
@@ -30,7 +30,7 @@ pub fn has(ip: IpAddr) -> bool {
 
 /// Builds kwok where it is missing, starts it, and waits until its nodes are Ready.
 pub async fn start(cluster: &Cluster) -> Result<Process> {
-    let program = tokio::task::spawn_blocking(|| Binaries::kwok(&target_folder())).await??;
+    let program = tokio::task::spawn_blocking(Binaries::kwok).await??;
     cluster.network.answer_in_hub(RANGE)?;
     let client = &cluster.client(1).await?;
     let create = |index| async move { client.create("/api/v1/nodes", &node(index)).await.map(drop) };
@@ -39,7 +39,7 @@ pub async fn start(cluster: &Cluster) -> Result<Process> {
         program.display().to_string(),
         "-v=ERROR".to_string(),
         format!("--kubeconfig={}", cluster.kubeconfig_of("harness-3").display()),
-        format!("--config={}/tests/cluster/kwok/stages.yaml", env!("CARGO_MANIFEST_DIR")),
+        format!("--config={}/kwok/stages.yaml", env!("CARGO_MANIFEST_DIR")),
         "--manage-nodes-with-label-selector=test=kwok".to_string(),
         "--node-port=10250".to_string(),
         "--node-lease-duration-seconds=40".to_string(),

@@ -185,7 +185,7 @@ impl Maint {
             name: name.to_string(),
             namespace: self.cluster.hub_path(),
             hostname: None,
-            program: self.cluster.maint_binary()?,
+            program: self.cluster.maint_binary(),
             arguments,
         };
         self.replicas.insert(name.to_string(), Process::spawn(&spec, &self.cluster.run)?);
@@ -278,7 +278,7 @@ impl Maint {
 
     /// A verb of somebody whose kubeconfig this is.
     pub fn command_of(&self, kubeconfig: &Path, server: usize, words: &[&str]) -> Result<Command> {
-        let mut command = Command::new(self.cluster.maint_binary()?);
+        let mut command = Command::new(self.cluster.maint_binary());
         command.arg("--kubeconfig").arg(kubeconfig).arg("--context").arg(format!("server-{server}"));
         command.arg("--config").arg(&self.config).args(words).stdin(Stdio::null());
         Ok(command)

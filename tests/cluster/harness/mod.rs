@@ -76,21 +76,21 @@ pub fn now_micros() -> String {
 
 /// A running cluster.
 pub struct Cluster {
-    pub(crate) plane: Arc<ControlPlane>,
-    pub(crate) kubelets: Arc<[Kubelet]>,
+    pub plane: Arc<ControlPlane>,
+    pub kubelets: Arc<[Kubelet]>,
     /// The `EtcdIsVoter` conditions.
     pub voters: Voters,
     /// The stand-in for the metrics server.
     pub metrics: Metrics,
-    pub(crate) longhorn: Longhorn,
-    pub(crate) servers_follow: Arc<AtomicBool>,
-    pub(crate) pki: Arc<Pki>,
-    pub(crate) binaries: Binaries,
-    pub(crate) network: Network,
-    pub(crate) hub: Runtime,
+    pub longhorn: Longhorn,
+    pub servers_follow: Arc<AtomicBool>,
+    pub pki: Arc<Pki>,
+    pub binaries: Binaries,
+    pub network: Network,
+    pub hub: Runtime,
     // Their threads hold the namespaces of the nodes, where proxies and kubelets live.
-    pub(crate) nodes: Vec<Runtime>,
-    pub(crate) run: Arc<RunFolder>,
+    pub nodes: Vec<Runtime>,
+    pub run: Arc<RunFolder>,
     down: AtomicBool,
 }
 
@@ -101,7 +101,7 @@ impl Cluster {
         // The namespaces need no other provider; a choice by features alone would fail when a second one is compiled in.
         rustls::crypto::ring::default_provider().install_default().ok();
         let target = target_folder();
-        let binaries = Binaries::prepare(&target)?;
+        let binaries = Binaries::prepare()?;
         let start = Instant::now();
         let run = Arc::new(RunFolder::create(&target)?);
         let cluster = Self::start(binaries, run)?;
@@ -246,12 +246,8 @@ fn check_machine() -> Result<()> {
     Ok(())
 }
 
-/// The build folder that this program lies in: `target` of `target/release/deps/cluster-...`.
+/// The build directory that holds this program.
 pub fn target_folder() -> PathBuf {
-    let own = std::env::current_exe().unwrap_or_default();
-    let profile =
-        own.ancestors().find(|folder| folder.ends_with("deps") || folder.ends_with("examples")).and_then(Path::parent);
-    profile
-        .and_then(Path::parent)
-        .map_or_else(|| Path::new(env!("CARGO_MANIFEST_DIR")).join("target"), Path::to_path_buf)
+    let found = binaries::profile_folder().ok().and_then(|profile| Some(profile.parent()?.to_path_buf()));
+    found.unwrap_or_else(|| Path::new(binaries::ROOT).join("target"))
 }

@@ -79,15 +79,8 @@ impl Cluster {
     }
 
     /// The program under test.
-    pub fn maint_binary(&self) -> Result<PathBuf> {
-        if let Some(path) = option_env!("CARGO_BIN_EXE_maint") {
-            return Ok(path.into());
-        }
-        let own = std::env::current_exe()?;
-        own.ancestors()
-            .map(|folder| folder.join("maint"))
-            .find(|path| path.is_file())
-            .context("the program `maint` is not built")
+    pub fn maint_binary(&self) -> PathBuf {
+        self.binaries.built("maint")
     }
 
     /// Runs a program inside the hub's namespace, from where all API servers can be reached; killed at the limit.

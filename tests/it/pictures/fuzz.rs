@@ -142,19 +142,19 @@ fn fuzz(inputs: usize, draw: impl Fn(&Drawer, &Value) -> Value) -> usize {
 
 #[test]
 fn arbitrary_objects_make_nothing_panic() {
-    const INPUTS: usize = 100_000;
-    let understood = fuzz(INPUTS, |drawer, _| drawer.object(&["metadata", "spec", "status"], 3));
-    assert!(understood > INPUTS / 100, "only {understood} got past the decoders");
-    println!("figure fuzz.inputs {INPUTS} objects");
+    let inputs = crate::support::sample_or_full(3_000, 100_000);
+    let understood = fuzz(inputs, |drawer, _| drawer.object(&["metadata", "spec", "status"], 3));
+    assert!(understood > inputs / 100, "only {understood} got past the decoders");
+    println!("figure fuzz.inputs {inputs} objects");
     println!("figure fuzz.inputs.understood {understood} objects");
 }
 
 #[test]
 fn right_objects_with_extreme_values_make_nothing_panic() {
-    const INPUTS: usize = 50_000;
-    let understood = fuzz(INPUTS, Drawer::bent);
-    assert!(understood > INPUTS / 4, "only {understood} got past the decoders");
-    println!("figure fuzz.bent {INPUTS} objects");
+    let inputs = crate::support::sample_or_full(3_000, 50_000);
+    let understood = fuzz(inputs, Drawer::bent);
+    assert!(understood > inputs / 4, "only {understood} got past the decoders");
+    println!("figure fuzz.bent {inputs} objects");
     println!("figure fuzz.bent.understood {understood} objects");
 }
 

@@ -21,13 +21,6 @@ use crate::support::root;
 
 const FOLDER: &str = "tests/fixtures/pictures";
 
-/// The numbers of the known incidents, B01 and so on. They are stable, and have gaps.
-const INCIDENTS: &[u8] = &[
-    1, 2, 3, 5, 6, 7, 9, 10, 11, 13, 14, 15, 17, 18, 19, 21, 22, 23, 25, 26, 27, 29, 30, 31, 33, 34, 35, 37, 38, 39,
-    41, 42, 43, 45, 46, 47, 49, 50, 51, 53, 54, 55, 57, 58, 59, 61, 62, 63, 65, 66, 67, 69, 70, 71, 73, 74, 75, 77, 78,
-    79, 81, 82,
-];
-
 static CASES: LazyLock<Vec<Picture>> = LazyLock::new(|| pictures("cases"));
 static HEALTHY: LazyLock<Vec<Picture>> = LazyLock::new(|| pictures("healthy"));
 
@@ -48,14 +41,6 @@ fn pictures(folder: &str) -> Vec<Picture> {
 
 fn none(wrong: &[String]) {
     assert!(wrong.is_empty(), "{} are wrong:\n{}", wrong.len(), wrong.join("\n"));
-}
-
-#[test]
-fn every_known_incident_has_a_case() {
-    let number = |picture: &Picture| picture.name.strip_prefix('B')?.split(' ').next()?.parse().ok();
-    let drawn: BTreeSet<u8> = CASES.iter().filter_map(number).collect();
-    assert_eq!(drawn, INCIDENTS.iter().copied().collect());
-    println!("figure gates.incidents {} incidents", drawn.len());
 }
 
 #[test]

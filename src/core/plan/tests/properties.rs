@@ -1,7 +1,6 @@
 //! What holds for whatever happens: random events at random times, and records that somebody spoilt.
 
 use proptest::prelude::*;
-use proptest::test_runner::RngSeed;
 
 use super::canary::{Fate, WELL};
 use super::kured::*;
@@ -70,7 +69,7 @@ fn end_well(play: &mut Play) {
 
 proptest! {
     // The same cases for whoever has to repeat a failure; PROPTEST_RNG_SEED and PROPTEST_CASES give others.
-    #![proptest_config(ProptestConfig { cases: 160, rng_seed: RngSeed::Fixed(1), failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(crate::sample::properties(160))]
 
     #[test]
     fn whatever_happens_it_ends_and_leaves_nothing(

@@ -54,7 +54,7 @@ fn any_now() -> impl Strategy<Value = Timestamp> {
 }
 
 proptest! {
-    #![proptest_config(ProptestConfig { cases: 512, failure_persistence: None, ..ProptestConfig::default() })]
+    #![proptest_config(crate::sample::properties(512))]
 
     /// By the definition, from the days alone: open at T if some day's opening began not after T and ends after it.
     #[test]

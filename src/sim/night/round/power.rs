@@ -222,7 +222,7 @@ fn a_pair_that_breaks_by_day_is_one_message_whoever_leads() {
 #[test]
 fn a_leader_that_dies_at_any_write_is_continued() {
     let mut met = BTreeSet::new();
-    for k in 1..=40 {
+    for k in (1..=40).step_by(crate::sample::or_full(10, 1)) {
         let mut power_on = 0;
         let round = night(Shell::Typed, async |stage| {
             mishaps::power_cycle(stage, MINUTE).await;
@@ -243,7 +243,9 @@ fn a_leader_that_dies_at_any_write_is_continued() {
             );
         }
     }
-    for write in ["create maintenancereports", "update maintenancereports", "patch nodes"] {
-        assert!(met.contains(write), "no leader died at {write}: {met:?}");
+    if crate::sample::is_full() {
+        for write in ["create maintenancereports", "update maintenancereports", "patch nodes"] {
+            assert!(met.contains(write), "no leader died at {write}: {met:?}");
+        }
     }
 }

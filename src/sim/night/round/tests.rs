@@ -26,7 +26,7 @@ fn said<'a>(round: &'a Round, (group, resource): (&'a str, &'a str), pointer: &s
 
 #[test]
 fn the_tightest_cluster_goes_through_all_its_nodes_unattended() {
-    for shell in [Shell::Typed, Shell::Api] {
+    for shell in crate::sample::or_full(vec![Shell::Typed], vec![Shell::Typed, Shell::Api]) {
         let round = undisturbed(shell, &Shape::tight());
         assert_eq!(said(&round, ("maint.dev", "maintenances"), "/spec/trigger"), ["unattended"].into());
         // It proves something only if all that could lock it up did happen.
@@ -47,7 +47,7 @@ fn the_tightest_cluster_goes_through_all_its_nodes_unattended() {
 
 #[test]
 fn every_shape_goes_through_at_the_first_try() {
-    for seed in 1..=30 {
+    for seed in 1..=crate::sample::or_full(2, 30) {
         undisturbed(Shell::Typed, &Shape::drawn(&mut Random::new(seed)));
     }
 }

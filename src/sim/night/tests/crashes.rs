@@ -5,15 +5,27 @@ use super::*;
 /// The three ways to die at a write.
 const MODES: [Fault; 3] = [Fault::StopBefore, Fault::StopUnanswered, Fault::StopAnswered];
 
-/// Every write of the leader of a scenario, times three modes; answers how many points there were.
+/// The ways to crash at write `k`: one after the other in a sample.
+fn modes(k: u64) -> impl Iterator<Item = Fault> {
+    (0..).zip(MODES).filter(move |(index, _)| sample::is_full() || k % 3 == *index).map(|(_, mode)| mode)
+}
+
+/// A sample uses the faster transport.
+fn night(scenario: &Scenario, plan: &Plan) -> Night {
+    night_in(sample::or_full(Shell::Typed, Shell::Api), scenario, plan)
+}
+
+/// Crashes the leader of a scenario at every write; answers how many points there were.
 fn sweep(name: &str) -> u64 {
     let scenario = Scenario::named(name).expect("a scenario");
     let whole = night(scenario, &Plan { seed: 1, ..Plan::default() });
     let writes = whole.writes[REPLICAS[0]];
     assert!(writes > 20 && whole.violations.is_empty(), "{name}: {writes}");
     let mut points = 0;
-    for k in 1..=writes {
-        for mode in MODES {
+    // The other scenarios share most of their writes with `drain`.
+    let stride = if name == "drain" { 1 } else { sample::or_full(3, 1) };
+    for k in fault_points(&whole, REPLICAS[0]).into_iter().step_by(stride) {
+        for mode in modes(k) {
             let plan = Plan { seed: 1, script: vec![(REPLICAS[0], k, mode)], ..Plan::default() };
             let night = night(scenario, &plan);
             let row =
@@ -29,10 +41,8 @@ fn sweep(name: &str) -> u64 {
 
 /// The k-th write of a replica.
 fn point(night: &Night, client: &str, k: u64) -> String {
-    let verbs = ["create", "update", "patch", "delete"];
-    let mut writes = night.history.steps.iter().filter(|step| step.client == client && verbs.contains(&step.verb));
     let at = usize::try_from(k - 1).unwrap_or(usize::MAX);
-    writes.nth(at).map_or_else(String::new, crate::trace::Step::line)
+    writes_of(night, client).nth(at).map_or_else(String::new, crate::trace::Step::line)
 }
 
 #[test]
@@ -57,14 +67,12 @@ fn a_crash_at_any_write_of_a_hand_over_ends_well() {
     let scenario = Scenario::named("leader-on-target").expect("a scenario");
     let whole = night(scenario, &Plan { seed: 1, ..Plan::default() });
     for name in REPLICAS {
-        println!("{name}: {} writes", whole.writes[name]);
-        (1..=whole.writes[name].min(6)).for_each(|k| println!("  {}", point(&whole, name, k)));
-        assert!(whole.writes[name] > 4, "both lead: {:?}", whole.writes);
+        assert!(writes_of(&whole, name).any(|step| step.resource == "maintenances"), "both lead: {:?}", whole.writes);
     }
     let (mut points, mut put_back) = (0, 0);
     for client in REPLICAS {
-        for k in 1..=whole.writes[client] {
-            for mode in MODES {
+        for k in fault_points(&whole, client).into_iter().step_by(sample::or_full(2, 1)) {
+            for mode in modes(k) {
                 let plan = Plan { seed: 1, script: vec![(client, k, mode)], ..Plan::default() };
                 let night = night(scenario, &plan);
                 let row =

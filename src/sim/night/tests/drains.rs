@@ -191,7 +191,8 @@ fn by_seed(seed: u64) -> (&'static Scenario, Plan) {
 
 #[test]
 fn chance_over_drains_breaks_nothing() {
-    let (first, nights) = (asked_for("MAINT_SIM_DRAIN_FIRST", 0), asked_for("MAINT_SIM_DRAIN_NIGHTS", NIGHTS));
+    let (first, nights) =
+        (asked_for("MAINT_SIM_DRAIN_FIRST", 0), asked_for("MAINT_SIM_DRAIN_NIGHTS", sample::or_full(8, NIGHTS)));
     let (mut bad, mut evicted) = (Vec::new(), 0);
     let mut ends: BTreeMap<String, u64> = BTreeMap::new();
     let mut hits: BTreeMap<&str, u64> = BTreeMap::new();

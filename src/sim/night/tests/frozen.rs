@@ -26,7 +26,7 @@ fn an_old_leader_that_goes_on_changes_nothing() {
     for name in ["drain", "back-out"] {
         let scenario = Scenario::named(name).expect("a scenario");
         let whole = night(scenario, &Plan { seed: 1, ..Plan::default() });
-        for k in 1..=whole.writes[REPLICAS[0]] {
+        for k in fault_points(&whole, REPLICAS[0]).into_iter().step_by(sample::or_full(5, 1)) {
             let plan = Plan { seed: 1, script: vec![(REPLICAS[0], k, Fault::Freeze)], ..Plan::default() };
             let night = night(scenario, &plan);
             let late = late(&night);
@@ -45,7 +45,7 @@ fn an_old_leader_that_goes_on_changes_nothing() {
             arrived += late.len();
         }
     }
-    assert!(arrived > 20, "requests must arrive late for this to say anything: {arrived}");
+    assert!(arrived > sample::or_full(2, 20), "requests must arrive late for this to say anything: {arrived}");
     println!("{arrived} requests of the old leader arrived after the new one had written");
     println!("figure sim.frozen_points {points} points");
 }

@@ -6,12 +6,12 @@ mod frozen;
 mod kured_nights;
 mod pace;
 mod questions;
-mod rate;
 mod scenarios;
 mod seeds;
 mod shells;
 
 use super::*;
+use crate::sample;
 
 /// Plays a night with the real client, in a runtime of its own.
 fn night(scenario: &Scenario, plan: &Plan) -> Night {
@@ -32,4 +32,21 @@ fn asked_for(variable: &str, otherwise: u64) -> u64 {
 /// What a person would read of the record.
 fn story(night: &Night) -> String {
     night.story()
+}
+
+/// The writes of a client since the warm-up, in order.
+fn writes_of<'a>(night: &'a Night, client: &'a str) -> impl Iterator<Item = &'a crate::trace::Step> {
+    let verbs = ["create", "update", "patch", "delete"];
+    let all = night.history.steps.iter().filter(move |step| step.client == client && verbs.contains(&step.verb));
+    let uncounted = all.clone().count().saturating_sub(usize::try_from(night.writes[client]).expect("few"));
+    all.skip(uncounted)
+}
+
+/// The numbers of the writes at which a client is interrupted. A sample leaves out Lease renewals and Events.
+fn fault_points(night: &Night, client: &str) -> Vec<u64> {
+    if sample::is_full() {
+        return (1..=night.writes[client]).collect();
+    }
+    let numbered = (1..).zip(writes_of(night, client));
+    numbered.filter(|(_, step)| !matches!(step.resource.as_str(), "leases" | "events")).map(|(k, _)| k).collect()
 }

@@ -7,7 +7,10 @@ use super::*;
 use crate::sweep::wrongs;
 
 /// Seeds that are played.
-const SEEDS: u64 = 200;
+fn seeds() -> std::ops::Range<u64> {
+    0..sample::or_full(2, 200)
+}
+
 /// The word that makes a process the second one.
 const SECOND: &str = "MAINT_SIM_SECOND_PROCESS";
 
@@ -28,13 +31,11 @@ fn play_seed(shell: Shell, seed: u64) -> Night {
 #[test]
 fn chance_breaks_nothing_and_a_seed_is_a_night_in_every_process() {
     by_chance(Shell::Api, "chance_breaks_nothing_and_a_seed_is_a_night_in_every_process");
-    println!("figure sim.seeds {SEEDS} seeds");
 }
 
 #[test]
 fn chance_breaks_nothing_in_the_typed_shell_either() {
     by_chance(Shell::Typed, "chance_breaks_nothing_in_the_typed_shell_either");
-    println!("figure sim.typed_seeds {SEEDS} seeds");
 }
 
 /// Plays all seeds here and in a second process, which runs the test of this name alone.
@@ -52,7 +53,7 @@ fn by_chance(shell: Shell, test: &str) {
     let (mut hashes, mut bad) = (Vec::new(), Vec::new());
     let mut ends: BTreeMap<String, u64> = BTreeMap::new();
     let mut hits: BTreeMap<&str, u64> = BTreeMap::new();
-    for seed in 0..SEEDS {
+    for seed in seeds() {
         let night = play_seed(shell, seed);
         let wrongs = wrongs(&night);
         if !wrongs.is_empty() {
@@ -71,14 +72,16 @@ fn by_chance(shell: Shell, test: &str) {
     assert!(bad.is_empty(), "{} bad nights\n{}", bad.len(), bad.join("\n\n"));
     assert_eq!(theirs, hashes);
     println!("{ends:#?}\n{hits:#?}");
-    let kinds = hits.keys().filter(|kind| !kind.starts_with("stop") && **kind != "freeze");
-    assert_eq!(kinds.count(), 10, "every kind of fault by chance must befall somebody: {hits:?}");
+    if sample::is_full() {
+        let kinds = hits.keys().filter(|kind| !kind.starts_with("stop") && **kind != "freeze");
+        assert_eq!(kinds.count(), 10, "every kind of fault by chance must befall somebody: {hits:?}");
+    }
 }
 
 /// What the second process is for.
 fn tell_hashes(shell: Shell) {
     println!();
-    for seed in 0..SEEDS {
+    for seed in seeds() {
         println!("hash {seed} {:016x}", play_seed(shell, seed).hash);
     }
 }

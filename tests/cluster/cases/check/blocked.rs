@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::json;
 
 use super::super::{Case, case};
-use super::{Wanted, check, row_done};
+use super::{Wanted, check};
 use crate::harness::control_plane::Stop;
 use crate::harness::etcd_voter::Voter;
 use crate::harness::longhorn::Volume;
@@ -223,7 +223,6 @@ async fn blocked(cluster: Arc<Cluster>, row: &'static Row) -> Result<()> {
         // Still the lie, after all that was asked.
         expect_plain_ok(&cluster).await?;
     }
-    row_done();
     Ok(())
 }
 

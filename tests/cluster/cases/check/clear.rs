@@ -13,7 +13,7 @@ use maint_engine::runtime::Clock;
 use serde_json::Value;
 
 use super::super::{Case, case};
-use super::{Answer, check, maint, row_done};
+use super::{Answer, check, maint};
 use crate::harness::longhorn::NAMESPACE;
 use crate::harness::net::NODES;
 use crate::harness::{Cluster, longhorn, objects};
@@ -42,7 +42,6 @@ fn expect_clear(answer: &Answer, warned: &[(&str, &str)]) -> Result<()> {
     // A configuration without windows: nothing would start by itself.
     let wanted = [&[("control", "PostCheckMissing"), ("window", "NoWindowConfigured")], warned].concat();
     ensure!(warnings == wanted, "warnings {warnings:?}, wanted {wanted:?}");
-    row_done();
     Ok(())
 }
 

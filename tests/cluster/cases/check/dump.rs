@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::super::{Case, case};
 use super::unknown::account_without;
-use super::{Answer, MAINT, check, maint, row_done};
+use super::{Answer, MAINT, check, maint};
 use crate::harness::longhorn::Volume;
 use crate::harness::{Cluster, wait};
 
@@ -81,7 +81,6 @@ async fn same(cluster: Arc<Cluster>, home: Option<Volume>) -> Result<()> {
             doubtful.text
         );
         std::fs::remove_dir_all(&folder)?;
-        row_done();
     }
     let missing = maint(&cluster, Path::new("/nowhere"), &["check", "--from", "/nowhere"]).await?;
     ensure!(missing.exit == 1, "no dump: {missing:?}");
@@ -107,11 +106,9 @@ async fn one_line(cluster: Arc<Cluster>) -> Result<()> {
     let dump = by_the_readme(&cluster, &cluster.kubeconfig_path(), &[]).await?;
     dump.stops(0, "unknown")?;
     compare(&live.report, &dump.report)?;
-    row_done();
     let lacking = by_the_readme(&cluster, &account_without(&cluster, "longhorn.io", "engines").await?, &[]).await?;
     lacking.stops(4, "block")?;
     ensure!(lacking.text.contains("no file in the dump has kind Engine (longhorn.io)"), "{}", lacking.text);
-    row_done();
     Ok(())
 }
 

@@ -11,7 +11,6 @@ mod usage;
 
 use std::path::Path;
 use std::process::Command;
-use std::sync::atomic::{AtomicUsize, Ordering};
 
 use anyhow::{Context, Result, ensure};
 use serde_json::Value;
@@ -22,19 +21,6 @@ use crate::harness::wait::Limit;
 
 /// The longest is a hanging list beside a hanging path: 15 s and 12 s.
 const MAINT: Limit = Limit::seconds("maint", 60);
-
-/// Rows that held.
-static ROWS: AtomicUsize = AtomicUsize::new(0);
-
-/// How many rows of all tables here held so far.
-pub fn rows() -> usize {
-    ROWS.load(Ordering::Relaxed)
-}
-
-/// Counts a row that held.
-fn row_done() {
-    ROWS.fetch_add(1, Ordering::Relaxed);
-}
 
 pub fn cases() -> Vec<Case> {
     [
@@ -61,7 +47,7 @@ pub struct Run {
 
 /// Runs maint in the hub, with nothing of this machine in its environment.
 pub async fn maint(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<Run> {
-    let mut command = Command::new(cluster.maint_binary()?);
+    let mut command = Command::new(cluster.maint_binary());
     command.env_clear().env("LANG", "C.UTF-8").env("KUBECONFIG", kubeconfig).args(arguments);
     let output = cluster.run_in_hub(command, MAINT).await?;
     Ok(Run {

@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::super::{Case, case};
 use super::unknown::account_without;
-use super::{Answer, Wanted, check, dump, maint, row_done};
+use super::{Answer, Wanted, check, dump, maint};
 use crate::harness::client::Client;
 use crate::harness::garble::{Garble, Garbler};
 use crate::harness::longhorn::{self, Volume};
@@ -113,7 +113,6 @@ async fn judge(cluster: &Cluster, client: &Client) -> Result<()> {
     for operator in OPERATORS {
         let finding = absent.finding(operator.wanted.gate)?;
         ensure!(finding["reason"] == "NotInstalled", "{finding}");
-        row_done();
     }
     let settings = cluster.folder().join("strict.toml").display().to_string();
     std::fs::write(&settings, STRICT)?;
@@ -189,7 +188,6 @@ async fn just_created(cluster: &Cluster, operator: &Operator, settings: &str) ->
     // Cilium's agents have no CiliumNodes yet, which only a list that was read can tell.
     let wanted = if operator.group == "cilium.io" { operator.wanted.reason } else { "Passed" };
     ensure!(proxy.spoiled() >= 2 && finding["reason"] == wanted, "asked {} times: {finding}", proxy.spoiled());
-    row_done();
     Ok(proxy.refused())
 }
 
@@ -220,9 +218,7 @@ async fn installed(cluster: &Cluster, client: &Client, arguments: &[&str]) -> Re
     ensure!(live.finding("longhorn-volumes")?["outlook"]["waitEnds"].is_string(), "no end of the wait:\n{}", live.text);
     let saved = dump::by_the_readme(cluster, &cluster.kubeconfig_path(), arguments).await?;
     dump::compare(&live.report, &saved.report)?;
-    for _ in OPERATORS {
-        row_done();
-    }
+    for _ in OPERATORS {}
     Ok(())
 }
 
@@ -238,6 +234,5 @@ fn forbidden(answer: &Answer, operator: &Operator) -> Result<()> {
         "{}: {finding}",
         operator.group
     );
-    row_done();
     Ok(())
 }

@@ -9,7 +9,7 @@ use maint_core::facts::SOURCES;
 use serde_json::json;
 
 use super::super::{Case, case};
-use super::{Answer, check, row_done};
+use super::{Answer, check};
 use crate::harness::client::Client;
 use crate::harness::garble::{Garble, Garbler};
 use crate::harness::net::NODES;
@@ -197,7 +197,6 @@ fn expect_unread(answer: &Answer, row: &Row, value: &str) -> Result<()> {
     }
     let told = format!("ObservationFailed: {} could not be read ({value}): ", row.source);
     ensure!(answer.text.contains(&told), "people are not told `{told}`:\n{}", answer.text);
-    row_done();
     Ok(())
 }
 
@@ -260,7 +259,6 @@ async fn probes_forbidden(cluster: Arc<Cluster>) -> Result<()> {
     let finding = answer.finding("kubelet-reachability")?;
     ensure!(finding["reason"] == "KubeletPathUnknown", "{finding}");
     ensure!(answer.text.contains("nodes/proxy"), "the right is not named:\n{}", answer.text);
-    row_done();
     Ok(())
 }
 
@@ -288,7 +286,6 @@ async fn odd_objects(cluster: Arc<Cluster>) -> Result<()> {
         let answer = check(&cluster, proxy.kubeconfig(), &["worker2"]).await?;
         answer.stops(4, "block")?;
         ensure!(answer.text.contains(object), "{object} is not named:\n{}", answer.text);
-        row_done();
     }
     Ok(())
 }

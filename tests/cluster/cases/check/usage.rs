@@ -5,7 +5,7 @@ use std::sync::Arc;
 use anyhow::{Result, ensure};
 
 use super::super::{Case, case};
-use super::{maint, row_done};
+use super::maint;
 use crate::harness::Cluster;
 use crate::harness::control_plane::Stop;
 
@@ -54,7 +54,6 @@ async fn one_clear_error(cluster: Arc<Cluster>) -> Result<()> {
         for part in *parts {
             ensure!(run.stderr.contains(part), "{row}: no `{part}` in {run:?}");
         }
-        row_done();
     }
     // Another server of the same cluster can be asked, and it is told that one is down.
     let run = maint(&cluster, &admin, &["matrix"]).await?;

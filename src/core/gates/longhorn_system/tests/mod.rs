@@ -142,7 +142,9 @@ const ALLOWED: &[(&str, &str)] = &[
 #[test]
 fn no_gap_makes_a_blocking_cluster_fine() {
     let (mut fine, mut needed) = (Vec::new(), std::collections::BTreeSet::new());
-    for row in rows::all().iter().filter(|row| row.3 == Status::Block) {
+    for row in
+        rows::all().iter().filter(|row| row.3 == Status::Block).step_by(if crate::sample::IS_FULL { 1 } else { 5 })
+    {
         let mut world = World::healthy().with_longhorn();
         (row.1)(&mut world);
         for left in survivors(&GATE, &world, row.2) {
@@ -153,7 +155,7 @@ fn no_gap_makes_a_blocking_cluster_fine() {
         }
     }
     assert!(fine.is_empty(), "{}", fine.join("\n"));
-    for (end, _) in ALLOWED {
+    for (end, _) in ALLOWED.iter().filter(|_| crate::sample::IS_FULL) {
         assert!(needed.contains(end), "{end} is allowed and stops all the same");
     }
 }

@@ -196,7 +196,6 @@ fn kured_does_its_part_in_every_race() {
     for (row, play) in ROWS {
         play(row);
     }
-    println!("figure kured.races {} rows", ROWS.len());
 }
 
 #[test]

@@ -188,5 +188,4 @@ fn the_double_does_what_the_loop_did_in_every_scenario() {
     for (row, play) in ROWS {
         play(row);
     }
-    println!("figure kured.scenarios {} rows", ROWS.len() + super::runs::ROWS.len());
 }

@@ -29,14 +29,13 @@ fn every_scenario_with_kured_ends_as_it_must() {
         let halves = [0, 1].map(|half| scope.spawn(move || play(half)));
         halves.into_iter().flat_map(|half| half.join().expect("no panic")).collect()
     });
-    println!("figure kured.scenarios {} count", SCENARIOS.len());
     assert!(bad.is_empty(), "{}", bad.join("\n\n"));
 }
 
 /// Nobody waits for the messages of the run before it, or until it looks again by itself.
 #[test]
 fn the_next_node_begins_as_soon_as_the_run_before_it_is_over() {
-    for name in ["in-order", "nobody-hears"] {
+    for name in crate::sample::or_full(vec!["in-order"], vec!["in-order", "nobody-hears"]) {
         let night = check(name);
         let at = |phase: &str| {
             let entries = night.records.iter().flat_map(|record| record.status.iter().flat_map(|one| &one.timeline));

@@ -9,15 +9,6 @@
     reason = "real processes need real time; a harness talks; its verbs read alike"
 )]
 
-#[allow(dead_code, reason = "shared with the cluster tests, which measure one cell")]
-#[path = "drain/mod.rs"]
-mod drain;
-#[allow(dead_code, reason = "shared with the cluster tests, which use the rest")]
-#[path = "../cluster/harness/mod.rs"]
-mod harness;
-#[allow(dead_code, reason = "kured's double belongs to the harness, and no bench needs it")]
-#[path = "../cluster/kured/mod.rs"]
-mod kured;
 mod matrix;
 
 use std::future::Future;
@@ -27,6 +18,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow};
 use libtest_mimic::{Arguments, Failed, Trial};
+use maint_cluster::{drain, harness};
 
 use drain::cell::Cell;
 use drain::{measure, memory};
@@ -40,7 +32,8 @@ type Run = Pin<Box<dyn Future<Output = Result<()>> + Send>>;
 const CELL: Limit = Limit::seconds("cell", 1800);
 
 fn main() -> ExitCode {
-    let arguments = Arguments::from_args();
+    // `cargo bench` passes --bench, which would skip trials that do their own measuring.
+    let arguments = Arguments { bench: false, ..Arguments::from_args() };
     let cluster = Shared::default();
     let mut trials: Vec<Trial> = Cell::table()
         .into_iter()

@@ -1,8 +1,10 @@
-//! kured's double as a process of its own, for a real API server: a hidden mode of this program, one process per node.
+//! The fake kured as a program for a real API server, one process per node.
 //!
 //! What it does is decided by the reducer of the simulated cluster (`maint_sim::doubles::kured`); here are its
 //! connections, clock, sentinel and reboot command, and the flags and environment of the real one. It logs to stderr
 //! and may be killed at any time.
+
+#![allow(clippy::disallowed_methods, clippy::print_stderr, reason = "a real process needs real time, and logs")]
 
 mod api;
 mod flags;
@@ -26,28 +28,20 @@ use api::Api;
 use flags::Flags;
 use question::Asker;
 
-/// The first word of a command line that asks for this mode.
-pub const WORD: &str = "kured-double";
-
-/// Runs as kured if the command line says so.
-pub fn hidden_mode() -> Option<ExitCode> {
-    let mut words = std::env::args().skip(1);
-    if words.next().as_deref() != Some(WORD) {
-        return None;
-    }
-    let flags = match Flags::parse(words.collect()) {
+fn main() -> ExitCode {
+    let flags = match Flags::parse(std::env::args().skip(1).collect()) {
         Ok(flags) => flags,
         Err(error) => {
             eprintln!("Error: {error:#}");
-            return Some(ExitCode::FAILURE);
+            return ExitCode::FAILURE;
         }
     };
     let run = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let end = run.context("no runtime").and_then(|runtime| runtime.block_on(run_as_kured(flags)));
-    Some(end.unwrap_or_else(|error| {
+    end.unwrap_or_else(|error| {
         say(Level::Fatal, &format!("{error:#}"));
         ExitCode::FAILURE
-    }))
+    })
 }
 
 fn say(level: Level, text: &str) {

@@ -33,7 +33,7 @@ pub async fn thousand_nodes(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 fn maint(cluster: &Cluster, words: &[&str]) -> Result<Command> {
-    let mut command = Command::new(cluster.maint_binary()?);
+    let mut command = Command::new(cluster.maint_binary());
     command.env("KUBECONFIG", cluster.kubeconfig_path()).args(words).args(["-o", "json"]).stdout(Stdio::piped());
     Ok(command)
 }

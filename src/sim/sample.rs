@@ -1,0 +1,11 @@
+//! How much the tests simulate: a fixed sample by default, and everything with `MAINT_TEST_FULL=1`.
+
+/// Whether the tests run at full size.
+pub(crate) fn is_full() -> bool {
+    std::env::var_os("MAINT_TEST_FULL").is_some()
+}
+
+/// The value for this run.
+pub(crate) fn or_full<T>(sample: T, full: T) -> T {
+    if is_full() { full } else { sample }
+}
