@@ -1,0 +1,66 @@
+# What the cases observe and assert.
+
+assert_equal() { [[ $1 == "$2" ]] || fail "${BASH_SOURCE[1]##*/}:${BASH_LINENO[0]}: got '$1', expected '$2'"; }
+
+# expect EXIT_CODE PATTERN COMMAND...: the command exits with this code, and its output matches.
+expect() {
+  local expected=$1 pattern=$2 output status=0
+  shift 2
+  output=$("$@" 2>&1) || status=$?
+  [[ $status == "$expected" && $output =~ $pattern ]] ||
+    fail "$* exited with $status; expected $expected and /$pattern/"$'\n'"$output"
+}
+
+# Read on the node itself, not from the API.
+boot_id() { on "$1" cat /proc/sys/kernel/random/boot_id; }
+has_rebooted() { local now && now=$(boot_id "$1") && [[ $now != "$2" ]]; }
+
+latest_run() {
+  kubectl get maintenances --request-timeout=10s --field-selector "spec.nodeName=$1" -o json |
+    jq -e '.items | max_by(.metadata.creationTimestamp)'
+}
+run_name() { latest_run "$1" | jq -r .metadata.name; }
+
+# run_has NODE JQ_CONDITION: about the status of the node's latest run.
+run_has() {
+  local status
+  status=$(latest_run "$1" | jq '.status | del(.outbox, .conditions, .baseline, .dns)')
+  [[ $(jq "$2" <<<"$status") == true ]] || fail "not true of the run on $1: $2"$'\n'"$status"
+}
+wait_for_phase() { wait_until 360 run_has "$1" ".phase == \"$2\""; }
+
+# notified PATTERN: Slack has received such a message during this case.
+notified() {
+  tail -n "+$((NOTIFICATIONS_BEFORE + 1))" "$STATE/notifications.jsonl" | jq -r 'select(.path == "/slack").body.text' | grep -E "$1"
+}
+
+cordoned_nodes() { kubectl get nodes --field-selector spec.unschedulable=true -o name; }
+is_clear() { maint check && kubectl -n maint rollout status deployment/maint --timeout=5s && nothing_is_left; }
+
+nothing_is_left() {
+  assert_equal "$(cordoned_nodes)" ""
+  assert_equal "$(kubectl -n maint-actions get pods -o name)" ""
+  assert_equal "$(kubectl -n kube-system get daemonset kured -o json | jq '.metadata.annotations["weave.works/kured-node-lock"]')" null
+}
+
+leader_node() {
+  local holder
+  holder=$(kubectl -n maint get leases -o 'jsonpath={.items[0].spec.holderIdentity}')
+  kubectl -n maint get pod "${holder%_*}" -o 'jsonpath={.spec.nodeName}'
+}
+
+# before_reboot NODE SCRIPT: `systemctl reboot` runs this first, and fails if it does. A boot removes it.
+before_reboot() { on "$1" tee /run/node/before-reboot <<<"$2" >/dev/null; }
+
+# break_command COMPONENT: prints a command that makes a static pod crash.
+break_command() { echo "sed -i 's/^    - $1\$/&\\n    - --no-such-flag/' /etc/kubernetes/manifests/$1.yaml"; }
+repair() { on "$1" sed -i /--no-such-flag/d "/etc/kubernetes/manifests/$2.yaml"; }
+
+host_sysctls() { grep -r . /proc/sys/{kernel/{panic,panic_on_oops,keys},vm/{overcommit_memory,panic_on_oom},net/ipv4/ip_forward}; }
+
+print_diagnostics() {
+  tail -n 20 "$STATE/hub.log"
+  kubectl get nodes,pods,maintenances -A -o wide --request-timeout=10s
+  kubectl -n maint logs -l app.kubernetes.io/name=maint --tail=20 --prefix --request-timeout=10s
+  maint status
+}

@@ -1,0 +1,66 @@
+# Container images, assembled with tar and imported into each node's containerd. There is no registry.
+
+# add_file ROOT DESTINATION SOURCE: copies a file and the shared libraries that it needs.
+add_file() {
+  local library
+  install -D "$3" "$1/$2"
+  for library in $(ldd "$3" 2>/dev/null | awk '$2 == "=>" { print $3 }'); do
+    install -D "$library" "$1/lib/x86_64-linux-gnu/${library##*/}"
+  done
+}
+
+# load_image REFERENCE CONFIG_JSON DESTINATION=SOURCE...
+load_image() {
+  local reference=$1 config=$2 work=$STATE/image file applet node pid
+  local -a imports=()
+  shift 2
+  # Position-independent programs need the loader even where ldd calls them static.
+  install -D /lib64/ld-linux-x86-64.so.2 "$work/root/lib64/ld-linux-x86-64.so.2"
+  for file; do add_file "$work/root" "${file%%=*}" "${file#*=}"; done
+  if [[ -e $work/root/bin/busybox ]]; then
+    for applet in sh cat httpd ls nsenter nslookup rm sleep test touch wget; do ln -s busybox "$work/root/bin/$applet"; done
+  fi
+  tar -C "$work/root" -cf "$work/layer.tar" .
+  jq -n --argjson config "$config" --arg layer "sha256:$(openssl dgst -sha256 -r "$work/layer.tar" | cut -d' ' -f1)" '{
+    architecture: "amd64", os: "linux", history: [{}], rootfs: {type: "layers", diff_ids: [$layer]},
+    config: ({Env: ["PATH=/usr/sbin:/usr/bin:/sbin:/bin"]} + $config)}' >"$work/config.json"
+  jq -n --arg tag "$reference" '[{Config: "config.json", RepoTags: [$tag], Layers: ["layer.tar"]}]' >"$work/manifest.json"
+  tar -C "$work" -cf "$work/image.tar" config.json manifest.json layer.tar
+  for node in "${NODES[@]}"; do
+    on "$node" ctr -n k8s.io images import "$work/image.tar" >/dev/null &
+    imports+=($!)
+  done
+  for pid in "${imports[@]}"; do wait "$pid"; done
+  rm -r "$work"
+}
+
+load_system_images() {
+  local program digest node
+  load_image nodes.test/busybox:1 '{"Cmd": ["sleep", "2147483647"]}' bin/busybox=/usr/bin/busybox
+  load_image nodes.test/coredns:test '{"Entrypoint": ["/coredns"]}' "coredns=$STATE/bin/coredns"
+  load_image "nodes.test/etcd:$(etcd_version)" '{}' "usr/bin/etcd=$STATE/bin/etcd"
+  for program in kube-apiserver kube-controller-manager kube-scheduler; do
+    load_image "nodes.test/$program:$(kubernetes_version)" '{}' "usr/bin/$program=$STATE/bin/$program"
+  done
+  # For containerd, a reference by digest is a name of its own.
+  digest=$(on worker1 ctr -n k8s.io images ls | awk '$1 == "nodes.test/busybox:1" { print $3 }')
+  echo "nodes.test/busybox@$digest" >"$STATE/busybox.reference"
+  for node in "${NODES[@]}"; do
+    on "$node" ctr -n k8s.io images tag nodes.test/busybox:1 "nodes.test/busybox@$digest" >/dev/null
+  done
+}
+
+# The layout of deploy/image/Dockerfile, with the receiver's CA as the only trusted one.
+load_maint_image() {
+  load_image registry.example/maint:0.1.0 '{"Entrypoint": ["/maint"], "Cmd": ["serve"], "User": "65532:65532"}' \
+    "maint=$STATE/bin/maint" "etc/ssl/certs/ca-certificates.crt=$STATE/receiver-ca.crt"
+}
+
+load_kured_image() {
+  local -a files=("usr/bin/kured=$HERE/node/kured" "usr/bin/fake-kured=$STATE/bin/fake-kured")
+  [[ ! -e $STATE/bin/kured ]] || files=("usr/bin/kured=$STATE/bin/kured")
+  load_image nodes.test/kured:1.23.0 '{}' "${files[@]}" usr/bin/nsenter=/usr/bin/nsenter bin/busybox=/usr/bin/busybox
+}
+
+kubernetes_version() { "$STATE/bin/kubeadm" version -o short | grep -oE '^v[0-9.]+'; }
+etcd_version() { "$STATE/bin/etcd" --version | awk 'NR == 1 { print $3 }'; }
