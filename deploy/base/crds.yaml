@@ -58,6 +58,11 @@ spec:
                   by:
                     description: Who.
                     type: string
+                  exitCode:
+                    description: "`actionDone`: the exit code of a command that failed."
+                    format: int64
+                    nullable: true
+                    type: integer
                   failed:
                     description: "`actionDone`: the command failed."
                     type: boolean
@@ -78,6 +83,11 @@ spec:
                   by:
                     description: Who.
                     type: string
+                  exitCode:
+                    description: "`actionDone`: the exit code of a command that failed."
+                    format: int64
+                    nullable: true
+                    type: integer
                   failed:
                     description: "`actionDone`: the command failed."
                     type: boolean
@@ -102,6 +112,11 @@ spec:
                   by:
                     description: Who.
                     type: string
+                  exitCode:
+                    description: "`actionDone`: the exit code of a command that failed."
+                    format: int64
+                    nullable: true
+                    type: integer
                   failed:
                     description: "`actionDone`: the command failed."
                     type: boolean
@@ -122,6 +137,11 @@ spec:
                   by:
                     description: Who.
                     type: string
+                  exitCode:
+                    description: "`actionDone`: the exit code of a command that failed."
+                    format: int64
+                    nullable: true
+                    type: integer
                   failed:
                     description: "`actionDone`: the command failed."
                     type: boolean
@@ -177,6 +197,11 @@ spec:
                   by:
                     description: Who.
                     type: string
+                  exitCode:
+                    description: "`actionDone`: the exit code of a command that failed."
+                    format: int64
+                    nullable: true
+                    type: integer
                   failed:
                     description: "`actionDone`: the command failed."
                     type: boolean
@@ -251,6 +276,27 @@ spec:
               acceptedBy:
                 description: Who accepted the present boot unproven (`resume --accept`), if somebody did.
                 type: string
+              actionFailure:
+                description: How the action, or the check before it, ended if it did not succeed.
+                nullable: true
+                properties:
+                  exitCode:
+                    description: The exit code; absent if the command never started or none was reported.
+                    format: int64
+                    nullable: true
+                    type: integer
+                  output:
+                    description: The end of the pod's output, or the message of the kubelet or the API server.
+                    type: string
+                  pod:
+                    description: "`namespace/name` of the pod; empty for an external command."
+                    type: string
+                  reason:
+                    description: >-
+                      The kubelet's reason, such as Error or ImagePullBackOff; Rejected if the API
+                      server did not create the pod.
+                    type: string
+                type: object
               baseline:
                 description: Findings that were not fine at the start, for "no worse than before".
                 items:
@@ -659,6 +705,11 @@ spec:
                   by:
                     description: Who.
                     type: string
+                  exitCode:
+                    description: "`actionDone`: the exit code of a command that failed."
+                    format: int64
+                    nullable: true
+                    type: integer
                   failed:
                     description: "`actionDone`: the command failed."
                     type: boolean
@@ -679,6 +730,11 @@ spec:
                   by:
                     description: Who.
                     type: string
+                  exitCode:
+                    description: "`actionDone`: the exit code of a command that failed."
+                    format: int64
+                    nullable: true
+                    type: integer
                   failed:
                     description: "`actionDone`: the command failed."
                     type: boolean
@@ -690,6 +746,28 @@ spec:
                 description: When it was last held; it stays after the run went on.
                 nullable: true
                 type: string
+              incidents:
+                description: API outages and failures of other nodes during the run.
+                items:
+                  description: A failure during a run.
+                  properties:
+                    endedAt:
+                      description: When maint observed its end.
+                      nullable: true
+                      type: string
+                    kind:
+                      default: ""
+                      description: APIOutage, NoLeader or NodeNotReady.
+                      type: string
+                    node:
+                      description: The node that failed, for NodeNotReady.
+                      type: string
+                    startedAt:
+                      default: ""
+                      description: When maint first observed it, RFC 3339 UTC.
+                      type: string
+                  type: object
+                type: array
               intent:
                 description: "What is about to be made irreversible: written before it is."
                 nullable: true
@@ -876,6 +954,11 @@ spec:
                     default: ""
                     description: Kernel at the start.
                     type: string
+                  staticPods:
+                    description: "`namespace/name` of the static pods that were Ready at the start."
+                    items:
+                      type: string
+                    type: array
                   uid:
                     default: ""
                     description: "`metadata.uid`"
@@ -1036,6 +1119,33 @@ spec:
                     description: "Id of the opening, as in `nightly-2026-11-30`: the window and the day on which it opened."
                     type: string
                 type: object
+              workloads:
+                description: >-
+                  The workloads that had a Ready pod on the node when it was cordoned. Each must
+                  recover.
+                items:
+                  description: A controller and its Ready pods before the drain.
+                  properties:
+                    kind:
+                      description: The controller's kind, such as Deployment.
+                      type: string
+                    name:
+                      description: The controller's name.
+                      type: string
+                    namespace:
+                      description: The controller's namespace.
+                      type: string
+                    ready:
+                      description: Its Ready pods on all nodes.
+                      format: int64
+                      type: integer
+                  required:
+                  - kind
+                  - name
+                  - namespace
+                  - ready
+                  type: object
+                type: array
             type: object
         required:
         - spec

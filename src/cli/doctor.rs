@@ -4,6 +4,7 @@ use clap::Args;
 use maint_core::doctor::{self, Input as Question};
 use maint_core::report::{self, DoctorReport};
 
+use super::cluster::Session;
 use super::input::{Input, machine_clock};
 use super::{Common, Exit, Output, terminal};
 
@@ -32,7 +33,22 @@ impl Doctor {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let settings = common.settings()?;
         let gathered = self.input.gather(common, &settings, doctor::sources(), None).await?;
-        let answers = doctor::examine(&Question { facts: &gathered.facts, settings: &settings, now: gathered.now });
+        let pods = doctor::configured_pods(&gathered.facts, &settings);
+        let mut dry_runs = Vec::new();
+        if self.input.is_live() && !pods.is_empty() {
+            let requests = Session::open(common).await?.requests;
+            let node = gathered.facts.nodes.good().next().map_or("", |node| &node.metadata.name);
+            for pod in pods {
+                let result = requests.dry_run(&settings, &pod, node).await;
+                dry_runs.push((pod, result));
+            }
+        }
+        let answers = doctor::examine(&Question {
+            facts: &gathered.facts,
+            settings: &settings,
+            dry_runs: &dry_runs,
+            now: gathered.now,
+        });
         let report = DoctorReport::new(machine_clock(), gathered.now, gathered.origin, answers);
         match common.output {
             Output::Text => terminal::data(&report::doctor(&report, common.paint()))?,

@@ -310,8 +310,9 @@ fn held(record: &Maintenance, name: &str) -> String {
     if on_hold {
         return format!("look: maint show {name}; go on: maint release {}\n", record.spec.node_name);
     }
+    let resume = if maint_core::plan::can_retry(record) { "retry the action" } else { "go on" };
     format!(
-        "look: maint show {name}; go on: maint resume {name}; uncordon it unproven and end it: maint cancel {name} --accept\n"
+        "look: maint show {name}; {resume}: maint resume {name}; uncordon it unproven and end it: maint cancel {name} --accept\n"
     )
 }
 

@@ -128,7 +128,13 @@ impl Run {
         };
         watcher.tell(&text)?;
         let at = maint_core::plan::stamp(watcher.session.now());
-        Ok(Word { by: by.to_owned(), at, failed: code != Some(0), ..Word::default() })
+        Ok(Word {
+            by: by.to_owned(),
+            at,
+            failed: code != Some(0),
+            exit_code: code.filter(|code| *code != 0).map(i64::from),
+            ..Word::default()
+        })
     }
 
     fn start(&self, common: &Common) -> std::io::Result<tokio::process::Child> {

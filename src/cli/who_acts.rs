@@ -106,7 +106,6 @@ mod tests {
             text: None,
             concurrency: 1,
             period_seconds: 60,
-            sentinel: "/var/run/reboot-required".into(),
             sentinel_command: command.map(str::to_owned),
             always_open: true,
             runners: Vec::new(),

@@ -3,7 +3,7 @@
 use clap::Args;
 use maint_core::api::record::{Maintenance, Word};
 use maint_core::api::{Action, Phase, names};
-use maint_core::plan::phase_of;
+use maint_core::plan::{can_abort, can_retry, phase_of};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use serde_json::json;
@@ -45,7 +45,7 @@ pub struct Resume {
 pub struct Cancel {
     /// The record
     name: String,
-    /// Of a held run: uncordon the node unproven and end it
+    /// Of a held run, or after its action failed: uncordon the node unproven and end it
     #[arg(long)]
     accept: bool,
     #[command(flatten)]
@@ -169,6 +169,9 @@ fn done_follows(record: &Maintenance) -> Result<&'static str, String> {
 fn resume_follows(record: &Maintenance, accept: bool) -> Result<&'static str, String> {
     match phase_of(record) {
         Phase::Held if accept => Ok("heard; it goes on as if green, and the record says so"),
+        Phase::Held if can_retry(record) => {
+            Ok("the action is retried when the gates pass, unless the node has rebooted")
+        }
         Phase::Held => Ok("heard; it is verified again now and goes on when green"),
         phase if phase.is_terminal() => Err(format!("the run is over: {phase}")),
         phase => Err(format!("the run is {phase}: only a held one can be resumed")),
@@ -191,6 +194,7 @@ fn cancel_follows(record: &Maintenance, accept: bool) -> Result<&'static str, St
         Phase::Uncordoning | Phase::Settling => {
             Err(format!("the run is {phase}: the node is proven, and nothing is left to call off"))
         }
+        _ if accept && can_abort(record) => Ok("the run is aborted and the node is uncordoned, unless it has rebooted"),
         _ if accept => Err(only_held),
         Phase::Pending => Ok("heard; it ends Cancelled, nothing was touched"),
         phase if is_before_commit(phase) => Ok("heard; everything is put back, then it ends Cancelled"),

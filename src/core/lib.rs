@@ -26,6 +26,7 @@ pub mod report;
 #[cfg(test)]
 mod sample;
 pub mod state;
+mod text;
 pub mod windows;
 
 /// The one time library of the workspace; Kubernetes times decode into it too.

@@ -126,6 +126,8 @@ names! {
         Backups = "backups",
         /// Virtual machines of KubeVirt on the node can move, or may stop.
         VirtualMachines = "virtual-machines",
+        /// Static pods are Ready.
+        StaticPods = "static-pods",
         /// API servers and etcd quorum.
         ControlPlane = "control-plane",
         /// Every API server reaches every kubelet.

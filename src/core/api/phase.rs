@@ -137,6 +137,8 @@ names! {
         PostCheck = "post-check",
         /// Pairs broke outside any run, or are healed.
         Matrix = "matrix",
+        /// Something failed during a run that continues: the API, another node, or kured.
+        Incident = "incident",
     }
 }
 

@@ -224,6 +224,8 @@ names! {
         PodsRemaining = "PodsRemaining",
         /// A DaemonSet that had a Ready pod here at the start has none.
         DaemonSetPodNotReady = "DaemonSetPodNotReady",
+        /// A workload has fewer Ready pods than before the run.
+        WorkloadNotRecovered = "WorkloadNotRecovered",
 
         // databases
         /// A PostgreSQL cluster lacks ready instances, or its operator says that it is not Ready.
@@ -320,6 +322,10 @@ names! {
         EtcdHeartbeatStale = "EtcdHeartbeatStale",
         /// An even number of etcd voters.
         EtcdVotersEven = "EtcdVotersEven",
+        /// The cluster does not show where etcd runs.
+        EtcdMembersUnknown = "EtcdMembersUnknown",
+        /// A static pod is not Ready, or is missing.
+        StaticPodNotReady = "StaticPodNotReady",
 
         // kubelet-reachability
         /// An API server cannot reach a kubelet.

@@ -70,6 +70,12 @@ names! {
         OtherPods = "other-pods",
         /// The pods of the databases that the settings name by label.
         DatabasePods = "database-pods",
+        /// The static pods of all nodes; in a large cluster, those of the control plane.
+        StaticPods = "static-pods",
+        /// The static pods of the control plane.
+        ControlPlanePods = "control-plane-pods",
+        /// The pods of the workloads that a run affects, on all nodes.
+        WorkloadPods = "workload-pods",
         /// The pods that network agents (Cilium, Calico, flannel ...) run in, on all nodes.
         NetworkAgentPods = "network-agent-pods",
         /// `ciliumnodes.cilium.io`: pod CIDRs of Cilium's agents.

@@ -248,6 +248,10 @@ impl Default for GitOps {
 pub struct ControlPlane {
     /// Let a run start although the remaining etcd voters have no quorum (one or two servers).
     pub allow_quorum_loss: bool,
+    /// The nodes that run an etcd member; empty to discover them.
+    pub etcd_members: Vec<String>,
+    /// The datastore runs on no node of this cluster.
+    pub external_datastore: bool,
     /// Age in seconds from which an EtcdIsVoter heartbeat proves nothing (k3s writes it at least every 300).
     pub etcd_heartbeat_max_age_seconds: i64,
     /// API servers that do not show in node labels, as `name = "host:port"`.
@@ -260,6 +264,8 @@ impl Default for ControlPlane {
     fn default() -> Self {
         Self {
             allow_quorum_loss: false,
+            etcd_members: Vec::new(),
+            external_datastore: false,
             etcd_heartbeat_max_age_seconds: 600,
             api_servers: BTreeMap::new(),
             api_server_port: 6443,

@@ -97,6 +97,15 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
+        why: "etcd runs either on nodes of this cluster or outside of it: remove one of the two settings",
+        broken: |s| {
+            let both = s.control_plane.external_datastore && !s.control_plane.etcd_members.is_empty();
+            let problem =
+                (path(&["control_plane", "external_datastore"]), "is true, but `etcd_members` names nodes".to_owned());
+            both.then_some(problem).into_iter().collect()
+        },
+    },
+    Rule {
         why: "an API server is asked at its own address: `name = \"10.0.0.1:6443\"`",
         broken: |s| {
             let mut broken = at_least(&["control_plane", "api_server_port"], s.control_plane.api_server_port.into(), 1);
@@ -375,6 +384,10 @@ mod tests {
             (
                 "control_plane.etcd_heartbeat_max_age_seconds = 299",
                 Some("`control_plane.etcd_heartbeat_max_age_seconds` is 299, wanted at least 300"),
+            ),
+            (
+                "control_plane = { external_datastore = true, etcd_members = ['a'] }",
+                Some("`control_plane.external_datastore` is true, but `etcd_members` names nodes"),
             ),
             ("control_plane.api_server_port = 0", Some("`control_plane.api_server_port` is 0, wanted at least 1")),
             ("control_plane.api_servers = { a = \"10.0.0.1:6443\", b = \"[fd00::1]:6443\" }", None),

@@ -4,6 +4,7 @@
 //! A list of check families, one file each; another one is a row more. Each answers finding by finding, with what to
 //! change. Pure, like the gates.
 
+mod actions;
 mod installation;
 mod leftovers;
 mod lock;
@@ -17,6 +18,9 @@ use jiff::Timestamp;
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts, Item, KuredPod, Listed, Maintenance, Node, Observation};
+use crate::plan::Preflight;
+
+pub use actions::{DryRun, configured_pods};
 
 /// What a family is given.
 #[derive(Debug, Clone, Copy)]
@@ -25,6 +29,8 @@ pub struct Input<'a> {
     pub facts: &'a Facts,
     /// The settings.
     pub settings: &'a Settings,
+    /// The dry runs of [`configured_pods`]; empty for a dump.
+    pub dry_runs: &'a [(Preflight, DryRun)],
     /// Now.
     pub now: Timestamp,
 }
@@ -42,6 +48,8 @@ crate::api::names! {
         Lock = "kured-lock",
         /// What was left on nodes.
         Leftovers = "leftovers",
+        /// The pods that request or perform a reboot.
+        Actions = "actions",
     }
 }
 
@@ -59,7 +67,7 @@ pub struct Family {
 
 /// All families, in the order of every output.
 pub const FAMILIES: &[Family] =
-    &[rights::FAMILY, installation::FAMILY, settings::FAMILY, lock::FAMILY, leftovers::FAMILY];
+    &[rights::FAMILY, installation::FAMILY, settings::FAMILY, lock::FAMILY, leftovers::FAMILY, actions::FAMILY];
 
 /// One answer.
 #[derive(Debug, Clone, PartialEq, Eq)]

@@ -19,7 +19,10 @@ fn ask(family: FamilyId, bend: impl FnOnce(&mut World, &mut Facts)) -> Vec<Answe
     if !matches!(unused.daemon_sets, Observation::NotAsked) {
         facts.daemon_sets = unused.daemon_sets;
     }
-    let input = Input { facts: &facts, settings: &case.settings, now: now() };
+    let mut settings = case.settings;
+    settings.action.pod.enabled = true;
+    let input =
+        Input { facts: &facts, settings: &settings, dry_runs: &[(Preflight::ActionPod, DryRun::Accepted)], now: now() };
     let (_, answers) = examine(&input).into_iter().find(|(one, _)| one.id == family).expect("the family");
     answers
 }
@@ -219,4 +222,27 @@ fn the_same_fault_on_several_nodes_is_one_answer() {
         answers[1].remedy,
         ["set --prometheus-url (chart: configuration.prometheusUrl): http://maint.maint/kured/$(KURED_NODE_ID)"]
     );
+}
+
+#[test]
+fn a_sentinel_pod_that_cannot_work_is_reported() {
+    let rows = [
+        (true, DryRun::Accepted, Status::Pass, "admits the pod for kured's sentinel /var/run/reboot-required"),
+        (true, DryRun::Rejected("violates PodSecurity".into()), Status::Block, "violates PodSecurity"),
+        (true, DryRun::NotPermitted, Status::Warn, "was not checked"),
+        (true, DryRun::Failed("timeout".into()), Status::Unknown, "timeout"),
+        (false, DryRun::Accepted, Status::Block, "not on a hostPath volume"),
+    ];
+    for (is_mounted, result, status, text) in rows {
+        let mut world = World::healthy().with_kured();
+        if !is_mounted {
+            world.named(SourceId::DaemonSets, "kured")["spec"]["template"]["spec"]["volumes"] = json!([]);
+        }
+        let mut case = world.case();
+        case.settings.kured.sentinel.image = "busybox@sha256:00".into();
+        let dry_runs = &[(Preflight::Sentinel("/var/run/reboot-required".into()), result)];
+        let answers =
+            (actions::FAMILY.check)(&Input { facts: &case.facts, settings: &case.settings, dry_runs, now: now() });
+        assert!(matches!(&answers[..], [one] if one.status == status && one.message.contains(text)), "{answers:?}");
+    }
 }

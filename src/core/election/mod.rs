@@ -18,6 +18,7 @@
 //! own; wall time is only written down for people.
 
 mod answer;
+mod availability;
 mod lease;
 #[cfg(test)]
 mod simulation;
@@ -28,6 +29,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+pub use availability::{Availability, Outage};
 pub use lease::{BadElection, LeaseRecord, Limits, Seen, Term, Version};
 
 /// What happened.

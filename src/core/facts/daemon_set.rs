@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata};
+use super::{Fields, Malformed, Metadata, Mount};
 use crate::api::SourceId;
 
 /// A DaemonSet.
@@ -59,6 +59,8 @@ pub struct Container {
     pub node_name_env: Vec<String>,
     /// Names of what `envFrom` takes variables from, as `ConfigMap x` and `Secret y`: maint reads neither.
     pub env_from: Vec<String>,
+    /// `volumeMounts`
+    pub mounts: Vec<Mount>,
 }
 
 impl Container {
@@ -67,10 +69,10 @@ impl Container {
     /// # Errors
     /// If a field has the wrong type.
     pub fn list(spec: &Fields<'_>) -> Result<Vec<Self>, Malformed> {
-        spec.objects("containers")?.iter().map(Self::of).collect()
+        spec.objects("containers")?.iter().map(|container| Self::of(container, spec)).collect()
     }
 
-    fn of(container: &Fields<'_>) -> Result<Self, Malformed> {
+    fn of(container: &Fields<'_>, spec: &Fields<'_>) -> Result<Self, Malformed> {
         let (mut env, mut node_name_env) = (Vec::new(), Vec::new());
         for variable in container.objects("env")? {
             let name = variable.str("name")?;
@@ -99,6 +101,7 @@ impl Container {
             env,
             node_name_env,
             env_from,
+            mounts: Mount::list(container, spec)?,
         })
     }
 }

@@ -1,5 +1,7 @@
 //! maint's own records and reports, as far as the gates read them.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
@@ -38,6 +40,8 @@ pub struct Maintenance {
     pub held_at: Option<Timestamp>,
     /// Of a wish, `status.findings` that say since when: gate, reason and first object, and that time.
     pub waits_since: Vec<((String, String, String), Timestamp)>,
+    /// The namespaces of `status.workloads`.
+    pub workload_namespaces: BTreeSet<String>,
 }
 
 /// One of `status.findings`. It only dates what is found anyway, so that an odd one is passed over.
@@ -79,6 +83,7 @@ impl Source for Maintenance {
         let time = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_time(key));
         let waiting = status.as_ref().filter(|_| phase == Some("Pending"));
         let findings = waiting.and_then(|status| status.objects("findings").ok()).unwrap_or_default();
+        let workloads = status.as_ref().map_or(Ok(Vec::new()), |status| status.objects("workloads"))?;
         Ok(Self {
             metadata: Metadata::of(root)?,
             node_name: spec.str("nodeName")?.to_owned(),
@@ -92,6 +97,10 @@ impl Source for Maintenance {
             step_started: time("stepStartedAt")?,
             held_at: time("heldAt")?,
             waits_since: findings.iter().filter_map(dated).collect(),
+            workload_namespaces: workloads
+                .iter()
+                .map(|one| one.str("namespace").map(str::to_owned))
+                .collect::<Result<_, _>>()?,
             phase: phase.unwrap_or("Pending").to_owned(),
             opening: opening.map(str::to_owned),
         })

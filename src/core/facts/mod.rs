@@ -23,6 +23,8 @@ mod kured_pod;
 mod lease;
 pub mod longhorn;
 mod maintenance;
+mod mirror_pod;
+mod mount;
 mod node;
 mod observation;
 mod overlay;
@@ -53,10 +55,12 @@ pub use job::Job;
 pub use kured_pod::KuredPod;
 pub use lease::Lease;
 pub use maintenance::{Maintenance, MaintenanceReport};
-pub use node::{Node, Taint};
+pub use mirror_pod::MirrorPod;
+pub use mount::Mount;
+pub use node::{Distribution, Node, Taint};
 pub use observation::{FailureKind, Item, Listed, Malformed, Observation};
 pub use persistent_volume::PersistentVolume;
-pub use pod::{EmptyDir, Place, Pod};
+pub use pod::{Cause, Diagnosis, EmptyDir, Exit, Place, Pod};
 pub use pod_disruption_budget::{PodDisruptionBudget, UnhealthyPolicy};
 pub use pod_selector::PodSelector;
 pub use read::Fields;
@@ -137,6 +141,12 @@ pub struct Facts {
     pub other_pods: Listed<Pod>,
     /// The pods of the databases that the settings name by label.
     pub database_pods: Listed<Pod>,
+    /// The static pods of all nodes; in a large cluster, those of the control plane.
+    pub static_pods: Listed<MirrorPod>,
+    /// The static pods of the control plane.
+    pub control_plane_pods: Listed<MirrorPod>,
+    /// The pods of the workloads that a run affects, on all nodes.
+    pub workload_pods: Listed<Pod>,
     /// The pods that network agents run in, on all nodes.
     pub network_agent_pods: Listed<Pod>,
     /// `ciliumnodes.cilium.io`.
@@ -193,8 +203,8 @@ pub trait Fill {
 
 impl Facts {
     /// Fills every list that `check` reads; `target_pods` with those of all nodes. What only a run asks (`action_pods`,
-    /// `canary_pods`, `unscheduled_pods`, `own_pods`) and what only a live cluster answers (`api_servers`, `matrix`,
-    /// `alerts`) is left as it is.
+    /// `canary_pods`, `unscheduled_pods`, `own_pods`, `workload_pods`) and what only a live cluster answers
+    /// (`api_servers`, `matrix`, `alerts`) is left as it is.
     pub fn fill(&mut self, from: &mut impl Fill) {
         self.nodes = from.list(&Node::SPEC);
         self.leases = from.list(&Lease::SPEC);
@@ -224,6 +234,8 @@ impl Facts {
         self.webhook_endpoints = from.list(&EndpointSlice::OF_WEBHOOKS);
         self.other_pods = from.list(&Pod::OTHERS);
         self.database_pods = from.list(&Pod::DATABASES);
+        self.static_pods = from.list(&MirrorPod::SPEC);
+        self.control_plane_pods = from.list(&MirrorPod::CONTROL_PLANE);
         self.network_agent_pods = from.list(&Pod::NETWORK_AGENTS);
         self.cilium_nodes = from.list(&CiliumNode::SPEC);
         self.upgrade_plans = from.list(&upgrade::Plan::SPEC);

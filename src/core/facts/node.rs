@@ -19,6 +19,8 @@ pub struct Node {
     pub boot_id: String,
     /// `status.nodeInfo.kernelVersion`
     pub kernel_version: String,
+    /// What `status.nodeInfo` says about the distribution.
+    pub distribution: Distribution,
     /// `status.addresses` of type InternalIP.
     pub internal_ips: Vec<String>,
     /// `status.addresses` of type ExternalIP.
@@ -29,6 +31,17 @@ pub struct Node {
     pub allocatable: Option<Resources>,
     /// The manager that owns `spec.unschedulable` (`metadata.managedFields`), if the document shows it.
     pub unschedulable_manager: Option<String>,
+}
+
+/// The distributions whose datastore follows from their name.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Distribution {
+    /// The kubelet's version has `+k3s`.
+    K3s,
+    /// The operating system is Talos.
+    Talos,
+    /// Any other.
+    Other,
 }
 
 /// A taint.
@@ -99,6 +112,7 @@ impl Source for Node {
             conditions: Condition::list(&status)?,
             boot_id: info.str("bootID")?.to_owned(),
             kernel_version: info.optional_str("kernelVersion")?.unwrap_or_default().to_owned(),
+            distribution: distribution(&info)?,
             internal_ips: addresses(&status, "InternalIP")?,
             external_ips: addresses(&status, "ExternalIP")?,
             pod_cidrs: spec.strings("podCIDRs")?,
@@ -106,6 +120,14 @@ impl Source for Node {
             unschedulable_manager: unschedulable_manager(&root.object("metadata")?)?,
         })
     }
+}
+
+fn distribution(info: &Fields<'_>) -> Result<Distribution, Malformed> {
+    Ok(match (info.optional_str("osImage")?, info.optional_str("kubeletVersion")?) {
+        (Some(image), _) if image.starts_with("Talos") => Distribution::Talos,
+        (_, Some(version)) if version.contains("+k3s") => Distribution::K3s,
+        _ => Distribution::Other,
+    })
 }
 
 fn taint(entry: &Fields<'_>) -> Result<Taint, Malformed> {

@@ -63,6 +63,9 @@ impl Facts {
             webhook_endpoints,
             other_pods,
             database_pods,
+            static_pods,
+            control_plane_pods,
+            workload_pods,
             network_agent_pods,
             cilium_nodes,
             upgrade_plans,
@@ -119,6 +122,9 @@ impl Facts {
         renew(&mut self.webhook_endpoints, webhook_endpoints);
         renew(&mut self.other_pods, other_pods);
         renew(&mut self.database_pods, database_pods);
+        renew(&mut self.static_pods, static_pods);
+        renew(&mut self.control_plane_pods, control_plane_pods);
+        renew(&mut self.workload_pods, workload_pods);
         renew(&mut self.network_agent_pods, network_agent_pods);
         renew(&mut self.cilium_nodes, cilium_nodes);
         renew(&mut self.upgrade_plans, upgrade_plans);

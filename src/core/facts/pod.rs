@@ -1,11 +1,13 @@
 //! Pods: those of the DNS namespace, those on the target, and the ones that act on a node.
 
+mod diagnosis;
 mod place;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Demand, Fields, Malformed, Metadata, OwnerReference, TriState};
 use crate::api::{SourceId, names};
 
+pub use diagnosis::{Cause, Diagnosis, Exit};
 pub use place::{EmptyDir, Place};
 
 /// `spec.terminationGracePeriodSeconds` of a pod that does not say.
@@ -44,9 +46,16 @@ pub struct Pod {
     pub place: Place,
     /// What it needs of a node; none where that cannot be understood.
     pub demand: Option<Demand>,
+    /// `spec.restartPolicy` is `Always`: the pod is a service, not a task that ends.
+    pub restarts_always: bool,
+    /// Why it does not run, or why it failed before.
+    pub diagnosis: Option<Box<Diagnosis>>,
 }
 
 impl Pod {
+    /// The annotation that marks a mirror pod.
+    pub const MIRROR_ANNOTATION: &'static str = "kubernetes.io/config.mirror";
+
     /// The row of all pods on the target, read with `spec.nodeName=<target>`.
     pub const ON_TARGET: SourceSpec = SourceSpec {
         id: SourceId::TargetPods,
@@ -94,6 +103,9 @@ impl Pod {
     /// The row of the pods of databases that are known by label; [`crate::gates::follow_up`] narrows it.
     pub const DATABASES: SourceSpec = SourceSpec { id: SourceId::DatabasePods, ..Self::OTHERS };
 
+    /// The row of the pods of the workloads that a run affects; [`crate::gates::follow_up`] narrows it.
+    pub const WORKLOADS: SourceSpec = SourceSpec { id: SourceId::WorkloadPods, ..Self::OTHERS };
+
     /// The row of the pods that network agents run in, wherever they are.
     pub const NETWORK_AGENTS: SourceSpec = SourceSpec {
         id: SourceId::NetworkAgentPods,
@@ -123,6 +135,32 @@ impl Pod {
         };
         let waits = self.node_name.is_none() && !self.is_ending() && !self.is_finished();
         self.conditions.iter().find(says).filter(|_| waits).map(|one| one.message.as_str())
+    }
+
+    /// Why it is not Ready, for a message.
+    #[must_use]
+    pub fn why_not_ready(&self) -> String {
+        if let Some(message) = self.unschedulable() {
+            return Cause { reason: "Unschedulable".to_owned(), message: message.to_owned() }.to_string();
+        }
+        match self.diagnosis.as_deref() {
+            _ if self.is_ending() => "Terminating".to_owned(),
+            Some(Diagnosis { waiting: Some(cause), exit: Some(exit), .. }) if cause.reason == "CrashLoopBackOff" => {
+                format!("CrashLoopBackOff, exit code {}: {}", exit.code, exit.cause)
+            }
+            Some(Diagnosis { ended: Some(cause), .. } | Diagnosis { waiting: Some(cause), .. }) => cause.to_string(),
+            Some(Diagnosis { exit: Some(exit), .. }) => format!("last exit code {}: {}", exit.code, exit.cause),
+            _ if self.phase == "Running" => "Running, but its readiness checks do not pass".to_owned(),
+            _ => format!("phase {}", self.phase),
+        }
+    }
+
+    /// Whether it is this control-plane component, such as `etcd`. The kubelet appends the node's name to a static pod's.
+    #[must_use]
+    pub fn is_component(&self, component: &str) -> bool {
+        let node = self.metadata.name.strip_prefix(component).and_then(|rest| rest.strip_prefix('-'));
+        let is_labelled = self.metadata.labels.get("component").is_some_and(|label| label == component);
+        is_labelled || (node.is_some() && node == self.node_name.as_deref())
     }
 
     /// It is being deleted.
@@ -174,7 +212,7 @@ impl Source for Pod {
             controller: OwnerReference::list(&metadata)?.into_iter().find(|owner| owner.controller),
             restarts: restarts(&status)?,
             ips: ips(&status)?,
-            mirror: metadata.string_map("annotations")?.contains_key("kubernetes.io/config.mirror"),
+            mirror: metadata.string_map("annotations")?.contains_key(Self::MIRROR_ANNOTATION),
             finalizers: metadata.strings("finalizers")?,
             priority: spec.optional_i64("priority")?.unwrap_or_default(),
             priority_class: spec.optional_str("priorityClassName")?.map(str::to_owned),
@@ -182,6 +220,8 @@ impl Source for Pod {
             deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?,
             place: Place::of(&spec)?,
             demand: Demand::of(&spec).ok(),
+            restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
+            diagnosis: Diagnosis::of(&status)?,
         })
     }
 }

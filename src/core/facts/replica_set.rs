@@ -1,7 +1,7 @@
 //! ReplicaSets: how many pods a workload has, and how many are left without those of a node.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Malformed, Metadata};
+use super::{Condition, Fields, Malformed, Metadata, OwnerReference, TriState};
 use crate::api::SourceId;
 
 /// A ReplicaSet.
@@ -13,6 +13,10 @@ pub struct ReplicaSet {
     pub replicas: i64,
     /// `status.readyReplicas`; left out when it is 0.
     pub ready_replicas: i64,
+    /// The Deployment, or another controller, that owns it.
+    pub controller: Option<OwnerReference>,
+    /// Why it cannot create pods: the message of condition `ReplicaFailure`.
+    pub failure: Option<String>,
 }
 
 impl Source for ReplicaSet {
@@ -29,10 +33,13 @@ impl Source for ReplicaSet {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let is_failure = |one: &Condition| one.kind == "ReplicaFailure" && one.status == TriState::True;
         Ok(Self {
             metadata: Metadata::of(root)?,
             replicas: root.object("spec")?.optional_i64("replicas")?.unwrap_or(1),
             ready_replicas: root.object("status")?.optional_i64("readyReplicas")?.unwrap_or_default(),
+            controller: OwnerReference::list(&root.object("metadata")?)?.into_iter().find(|owner| owner.controller),
+            failure: Condition::list(&root.object("status")?)?.into_iter().find(is_failure).map(|one| one.message),
         })
     }
 }

@@ -4,8 +4,9 @@ use serde_json::Value;
 
 use super::{
     CanaryPod, CiliumNode, ConfigMap, DaemonSet, Deployment, EndpointSlice, Fields, HorizontalPodAutoscaler, Item, Job,
-    KuredPod, Lease, Maintenance, MaintenanceReport, Malformed, Node, PersistentVolume, Pod, PodDisruptionBudget,
-    ReplicaSet, Service, StatefulSet, VolumeAttachment, Webhooks, backup, cnpg, flux, kubevirt, longhorn, upgrade,
+    KuredPod, Lease, Maintenance, MaintenanceReport, Malformed, MirrorPod, Node, PersistentVolume, Pod,
+    PodDisruptionBudget, ReplicaSet, Service, StatefulSet, VolumeAttachment, Webhooks, backup, cnpg, flux, kubevirt,
+    longhorn, upgrade,
 };
 use crate::api::SourceId;
 
@@ -127,6 +128,9 @@ pub const SOURCES: &[SourceSpec] = &[
     EndpointSlice::OF_WEBHOOKS,
     Pod::OTHERS,
     Pod::DATABASES,
+    MirrorPod::SPEC,
+    MirrorPod::CONTROL_PLANE,
+    Pod::WORKLOADS,
     Pod::NETWORK_AGENTS,
     CiliumNode::SPEC,
     upgrade::Plan::SPEC,

@@ -5,8 +5,8 @@
 //! node's Ready, its Lease and its own heartbeat. *When unknown*: a server's answer proves nothing, one was not asked,
 //! or a member tells nothing of itself.
 //!
-//! With an external datastore (SQL through kine, etcd on other machines) no node is a member and no quorum is counted.
-//! The datastore is then judged by the check `etcd` of each server's `/readyz`, which reads through it.
+//! Without that condition, members are found by their static pods, on Talos by the control-plane label, or in the
+//! configuration. If none is found, the gate warns. An external datastore is covered by each server's `/readyz`.
 
 use super::listing::{Listing, built_in};
 use super::reading::may_be_a_dump;
@@ -19,18 +19,33 @@ use crate::matrix::{ApiServer, Readiness};
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::ControlPlane,
     moments: &[Moment::Start, Moment::Cordoned, Moment::Handover, Moment::Verify, Moment::Settle],
-    reads: &[SourceId::Nodes, SourceId::Leases, SourceId::Maintenances, SourceId::ApiServers],
+    reads: &[
+        SourceId::Nodes,
+        SourceId::Leases,
+        SourceId::Maintenances,
+        SourceId::ApiServers,
+        SourceId::ControlPlanePods,
+    ],
     reasons: &[
         Reason::APIServerNotReady,
         Reason::EtcdQuorumAtRisk,
         Reason::EtcdMemberNotVoter,
         Reason::EtcdHeartbeatStale,
         Reason::EtcdVotersEven,
+        Reason::EtcdMembersUnknown,
     ],
     default_policy: Policy::Require,
     doc: "expected API servers ready; the other etcd voters keep quorum",
     check,
 };
+
+/// The evidence field of a last control-plane node.
+const OTHER_SERVERS: &str = "other Ready control-plane nodes";
+
+/// Whether a finding of the start says that the API goes down with the target.
+pub(crate) fn predicts_api_outage(finding: &Finding) -> bool {
+    finding.evidence.iter().any(|one| [OTHER_SERVERS, etcd::REMAINING_VOTERS].contains(&one.field.as_str()))
+}
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::ControlPlane, input);
@@ -72,7 +87,7 @@ fn told(servers: Option<&[ApiServer]>, etcd: Option<&str>) -> String {
             format!("API servers {} judged", names.join(", "))
         }
     };
-    format!("{servers}; {}", etcd.unwrap_or("no etcd member is labelled"))
+    format!("{servers}; {}", etcd.unwrap_or("etcd quorum is not applicable: no node runs the control plane"))
 }
 
 fn is_on(server: &ApiServer, node: &str) -> bool {
@@ -133,8 +148,8 @@ fn readiness(draft: &mut Draft<'_>, server: &ApiServer, on_target: bool) {
     draft.add(status, Reason::APIServerNotReady, message, None, vec![evidence]);
 }
 
-/// kubereboot/kured#841: the last working control-plane node is not touched, whatever etcd says (kubeadm labels no
-/// etcd members). Where there is only one it is told: the API is away as long as the node. The others are looked at
+/// kubereboot/kured#841: the last working control-plane node is not touched, whatever etcd says.
+/// Where there is only one it is told: the API is away as long as the node. The others are looked at
 /// whatever the target is: a lost label makes it no worker.
 fn last_control_plane(
     draft: &mut Draft<'_>,
@@ -151,7 +166,7 @@ fn last_control_plane(
         nodes::not_ready(node).is_none() && nodes::lease_is_fresh(input, &leases.items, &node.metadata.name)
     };
     let target = input.target;
-    let field = "other Ready control-plane nodes";
+    let field = OTHER_SERVERS;
     if others.is_empty() {
         if !own.is_empty() && nodes.complete {
             let message = format!("{target} is the only control-plane node: the API is away while it is down");
@@ -268,6 +283,8 @@ mod tests {
             let mut world = World::healthy();
             bend(&mut world);
             let mut case = world.case();
+            // Rows without etcd members are about API servers. `etcd/tests.rs` has the discovery of members.
+            case.settings.control_plane.external_datastore = true;
             shape(&mut case);
             let finding = case.ask(&GATE);
             assert_eq!((finding.status, finding.reason, sentence(&finding)), (*status, *reason, *message), "{name}");
@@ -293,9 +310,8 @@ mod tests {
         ("servers stale", same, |case| if let Observation::Known { at, .. } = &mut case.facts.api_servers { *at = now() - jiff::SignedDuration::from_secs(61) }, UNKNOWN, Reason::ObservationStale, "what is known of api-servers is 61 s old, allowed are 60 s"),
         ("kured#841: the last working control plane", |world| { kubeadm(world); ready(world, "worker1", "Unknown"); ready(world, "worker3", "False"); }, |case| case.facts.api_servers = Observation::NotAsked, BLOCK, SERVER, "none of the 2 control-plane nodes beside worker2 is Ready"),
         ("the only control plane", |world| { kubeadm(world); workers(world, &["worker1", "worker3"]); }, |case| case.facts.api_servers = Observation::NotAsked, WARN, SERVER, "worker2 is the only control-plane node: the API is away while it is down"),
-        ("external datastore: one of two servers may go", |world| { kubeadm(world); workers(world, &["worker3"]); }, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), PASS, Reason::Passed, "API servers worker1, worker2 judged; no etcd member is labelled"),
+        ("external datastore: one of two servers may go", |world| { kubeadm(world); workers(world, &["worker3"]); }, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), PASS, Reason::Passed, "API servers worker1, worker2 judged; the datastore is declared external"),
         ("external datastore: another server does not reach it", kubeadm, |case| answer(case, 0, etcd_failed()), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
-        ("kubeadm: healthy", kubeadm, start, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; no etcd member is labelled"),
     ];
 
     #[rustfmt::skip]

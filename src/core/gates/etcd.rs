@@ -1,16 +1,25 @@
-//! etcd members as their nodes show them (k3s, RKE2): who votes, and whether the others keep quorum.
+//! The health of the etcd members, and whether the others keep quorum without the target.
+
+mod members;
+#[cfg(test)]
+mod tests;
 
 use std::collections::BTreeSet;
 
 use super::listing::Listing;
 use super::{Draft, GateInput, flight, nodes};
 use crate::api::{Evidence, Moment, Reason, Status};
-use crate::facts::{Lease, Node, TriState};
+use crate::facts::{Lease, Node, Pod, TriState};
 use crate::planted::{self, Bug};
+use members::{Member, Signal};
+
+pub(super) use members::{has_voter_condition, is_marked};
 
 /// Condition that etcd's leader writes on the members' nodes, at least every 300 s (k3s since 1.26.11).
 const CONDITION: &str = "EtcdIsVoter";
 const FIELD: &str = "status.conditions[EtcdIsVoter]";
+/// The evidence field of a lost quorum.
+pub(super) const REMAINING_VOTERS: &str = "healthy voters without the target";
 
 /// How one member looks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -20,19 +29,21 @@ enum Health {
     Sick,
 }
 
-/// Judges what the moment asks of etcd, and says it for a pass. None where no node is a member: kubeadm labels none,
-/// and a cluster on another datastore has none.
+/// Judges what the moment asks of etcd, and says it for a pass. None for a managed control plane.
 pub(super) fn judge<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
     nodes: &Listing<'a, Node>,
     leases: &Listing<'a, Lease>,
 ) -> Option<String> {
-    let members: Vec<&Node> = nodes.items.iter().copied().filter(|node| is_member(node)).collect();
-    if members.is_empty() || planted::is(Bug::IgnoresQuorum) {
+    if planted::is(Bug::IgnoresQuorum) {
         return None;
     }
-    let target = members.iter().copied().find(|node| node.metadata.name == input.target);
+    let Some(members) = members::find(draft, input, nodes) else { return Some(String::new()) };
+    if members.is_empty() {
+        return members::explain_absence(draft, input, nodes);
+    }
+    let target = members.iter().find(|member| member.node.metadata.name == input.target);
     match input.moment {
         Moment::Verify => Some(verify(draft, input, target, leases)),
         Moment::Settle => {
@@ -48,25 +59,21 @@ pub(super) fn judge<'a>(
     }
 }
 
-/// A member is what the label says, or what the condition speaks of: a lost label makes no member vanish.
-pub(super) fn is_member(node: &Node) -> bool {
-    node.is_etcd() || node.condition(CONDITION).is_some()
-}
-
 fn quorum<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
-    members: &[&'a Node],
+    members: &[Member<'a>],
     leases: &Listing<'a, Lease>,
     complete: bool,
 ) -> String {
-    let target = members.iter().copied().find(|node| node.metadata.name == input.target);
-    let away = flight::nodes_in_flight(draft, input, members).unwrap_or_default();
-    let others: Vec<&Node> = members.iter().copied().filter(|node| node.metadata.name != input.target).collect();
+    let target = members.iter().find(|member| member.node.metadata.name == input.target);
+    let nodes: Vec<&Node> = members.iter().map(|member| member.node).collect();
+    let away = flight::nodes_in_flight(draft, input, &nodes).unwrap_or_default();
+    let others: Vec<&Member<'_>> = members.iter().filter(|member| member.node.metadata.name != input.target).collect();
     let states: Vec<Health> = others
         .iter()
         .map(|member| {
-            if target.is_some() && in_flight(draft, member, &away) {
+            if target.is_some() && in_flight(draft, member.node, &away) {
                 Health::Sick
             } else {
                 health(draft, input, member, leases)
@@ -74,7 +81,7 @@ fn quorum<'a>(
         })
         .collect();
     if let Some(target) = target {
-        own(draft, target);
+        own(draft, target.node);
     }
     if !complete {
         // How many vote is not known, which the draft tells already.
@@ -90,8 +97,7 @@ fn quorum<'a>(
     let told = format!("{healthy} of {all} etcd voters are healthy without {}, quorum is {wanted}", input.target);
     // What is only doubtful is an unknown of the draft already.
     if healthy + doubtful < wanted {
-        let evidence =
-            Evidence::new("etcd", "healthy voters without the target", healthy.to_string(), format!(">= {wanted}"));
+        let evidence = Evidence::new("etcd", REMAINING_VOTERS, healthy.to_string(), format!(">= {wanted}"));
         if input.settings.control_plane.allow_quorum_loss {
             let message = format!("{told}: the API is away while it is down, as allow_quorum_loss permits");
             draft.warn(Reason::EtcdQuorumAtRisk, message, evidence);
@@ -114,10 +120,10 @@ fn in_flight(draft: &mut Draft<'_>, member: &Node, away: &BTreeSet<&str>) -> boo
 }
 
 /// Judges one member and reports what is wrong with it.
-fn health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node, leases: &Listing<'_, Lease>) -> Health {
-    let name = &member.metadata.name;
+fn health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Member<'_>, leases: &Listing<'_, Lease>) -> Health {
+    let name = &member.node.metadata.name;
     let object = format!("Node {name}");
-    if let Some((why, since, evidence)) = nodes::not_ready(member) {
+    if let Some((why, since, evidence)) = nodes::not_ready(member.node) {
         draft.add(Status::Block, Reason::EtcdQuorumAtRisk, format!("etcd member: {why}"), since, vec![evidence]);
         return Health::Sick;
     }
@@ -133,6 +139,27 @@ fn health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node, leases: &
         );
         return Health::Sick;
     }
+    match member.signal {
+        Signal::Condition => condition_health(draft, input, member.node),
+        Signal::StaticPod(pod) => pod_health(draft, name, pod),
+        Signal::NodeOnly => Health::Healthy,
+    }
+}
+
+fn pod_health(draft: &mut Draft<'_>, node: &str, pod: Option<&Pod>) -> Health {
+    let (problem, value) = match pod {
+        Some(pod) if pod.is_ready() => return Health::Healthy,
+        Some(pod) => (format!("pod {} is not Ready: {}", pod.metadata.full_name(), pod.why_not_ready()), "not Ready"),
+        None => ("its static pod is missing".to_owned(), "missing"),
+    };
+    let message = format!("etcd member {node} does not count towards the quorum: {problem}");
+    draft.block(Reason::EtcdQuorumAtRisk, message, Evidence::new(format!("Node {node}"), "etcd pod", value, "Ready"));
+    Health::Sick
+}
+
+fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node) -> Health {
+    let name = &member.metadata.name;
+    let object = format!("Node {name}");
     let Some(voter) = member.condition(CONDITION) else {
         draft.unknown(
             Reason::EtcdMemberNotVoter,
@@ -174,7 +201,7 @@ fn own(draft: &mut Draft<'_>, target: &Node) {
     draft.warn(Reason::EtcdMemberNotVoter, message, Evidence::new(format!("Node {name}"), FIELD, value, "True"));
 }
 
-fn even(draft: &mut Draft<'_>, members: &[&Node]) {
+fn even(draft: &mut Draft<'_>, members: &[Member<'_>]) {
     let count = members.len();
     if count.is_multiple_of(2) {
         let message = format!("{count} etcd voters bear no more losses than {}", count - 1);
@@ -187,14 +214,22 @@ fn even(draft: &mut Draft<'_>, members: &[&Node]) {
 }
 
 /// After the return: the member votes, and that was said after it came back. The heartbeat takes up to six minutes.
-fn verify(draft: &mut Draft<'_>, input: &GateInput<'_>, target: Option<&Node>, leases: &Listing<'_, Lease>) -> String {
+fn verify(
+    draft: &mut Draft<'_>,
+    input: &GateInput<'_>,
+    target: Option<&Member<'_>>,
+    leases: &Listing<'_, Lease>,
+) -> String {
     let Some(target) = target else { return format!("{} is no etcd member", input.target) };
-    let name = &target.metadata.name;
+    let name = &target.node.metadata.name;
     if health(draft, input, target, leases) != Health::Healthy {
         return String::new();
     }
+    if !matches!(target.signal, Signal::Condition) {
+        return format!("etcd member {name} is back");
+    }
     let field = "status.conditions[EtcdIsVoter].lastHeartbeatTime";
-    let heartbeat = target.condition(CONDITION).and_then(|voter| voter.last_heartbeat);
+    let heartbeat = target.node.condition(CONDITION).and_then(|voter| voter.last_heartbeat);
     let returned = input.run.and_then(|run| run.returned_at);
     let (Some(heartbeat), Some(returned)) = (heartbeat, returned) else {
         draft.unknown(

@@ -16,7 +16,7 @@ use jiff::Timestamp;
 
 use super::reading::{deletion_taint, in_flight, installed, node_exists, required};
 use super::{Draft, GateInput, GateSpec, nodes};
-use crate::api::{Evidence, Finding, GateId, Heals, Moment, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Heals, Moment, Outcome, Policy, Reason, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance, Node};
 use crate::kured::hold::{is_of, owner_of};
 use crate::kured::lock::{Entry, Format, Lock, MANUAL};
@@ -51,6 +51,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         let unavailable = unavailable(input, all, &runs);
         count = unavailable.len();
         judge_count(input, &mut draft, all, &unavailable);
+        wait_for_unsettled_runs(input, &mut draft, &runs);
         let (locks, hidden) = lock_annotations(&daemon_sets.unwrap_or_default());
         for (daemon_set, problem) in hidden {
             let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
@@ -64,6 +65,21 @@ fn check(input: &GateInput<'_>) -> Finding {
     }
     let limit = input.settings.limits.max_unavailable;
     draft.finish(format!("{}, fewer than {limit}; nobody else holds kured's lock", counted(count)))
+}
+
+/// Whatever the limit, no run starts while the cluster has not recovered from another one.
+fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &BTreeMap<&str, &Maintenance>) {
+    if input.moment != Moment::Start || draft.stops() {
+        return;
+    }
+    let unsettled = [Outcome::NotSettled.as_str(), Reason::WorkloadNotRecovered.as_str()];
+    for (node, run) in
+        runs.iter().filter(|(node, run)| **node != input.target && unsettled.contains(&run.outcome.as_str()))
+    {
+        let record = format!("Maintenance {}", run.metadata.name);
+        let message = format!("the cluster has not recovered from the maintenance of {node} ({record})");
+        draft.block(Reason::TooManyUnavailable, message, Evidence::new(record, "status.phase", &run.phase, "ended"));
+    }
 }
 
 fn counted(count: usize) -> String {

@@ -4,9 +4,10 @@
 
 use std::collections::BTreeSet;
 
+use super::etcd;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
-use crate::facts::{Facts, Pod, Resources};
+use crate::facts::{Facts, MirrorPod, Pod, Resources};
 
 /// What to list of a source, once the target's pods, the nodes and the webhooks are read: namespaces and labels, each
 /// empty for all. Nothing where no gate will look at it.
@@ -14,9 +15,13 @@ use crate::facts::{Facts, Pod, Resources};
 pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(String, String)> {
     let pods = || facts.target_pods.good();
     let everything = || BTreeSet::from([(String::new(), String::new())]);
+    let control_plane = || {
+        let (namespace, labels) = MirrorPod::CONTROL_PLANE_SELECTION;
+        BTreeSet::from([(namespace.to_owned(), labels.to_owned())])
+    };
     let selected = match source {
         SourceId::PersistentVolumes if pods().any(|pod| !pod.place.claims.is_empty()) => everything(),
-        SourceId::OtherPods if counts_room(facts, settings) && pods().any(needs_room) => everything(),
+        SourceId::OtherPods if is_small(facts, settings) && pods().any(needs_room) => everything(),
         SourceId::OtherPods => {
             let found = settings.workloads.identity_providers.iter().flat_map(|labels| {
                 let of_it = pods().filter(|pod| labels.selector().matches(&pod.metadata.labels));
@@ -37,13 +42,22 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::DatabasePods => {
             settings.databases.iter().map(|one| (one.namespace.clone(), one.pods.to_string())).collect()
         }
+        SourceId::StaticPods | SourceId::WorkloadPods if is_small(facts, settings) => everything(),
+        SourceId::StaticPods => control_plane(),
+        SourceId::ControlPlanePods if !facts.nodes.good().any(etcd::has_voter_condition) => control_plane(),
+        SourceId::WorkloadPods => {
+            let on_target = pods().filter(|pod| super::recovery::is_replaced(pod)).map(|pod| &pod.metadata.namespace);
+            let recorded =
+                facts.maintenances.good().filter(|run| run.in_flight()).flat_map(|run| &run.workload_namespaces);
+            on_target.chain(recorded).map(|namespace| (namespace.clone(), String::new())).collect()
+        }
         _ => BTreeSet::new(),
     };
     selected.into_iter().collect()
 }
 
 /// Whether the cluster is small enough for a list of all its pods.
-pub(super) fn counts_room(facts: &Facts, settings: &Settings) -> bool {
+pub(super) fn is_small(facts: &Facts, settings: &Settings) -> bool {
     facts.nodes.known().is_some_and(|nodes| nodes.len() <= settings.workloads.capacity_max_nodes)
 }
 

@@ -39,6 +39,7 @@ mod nodes_ready;
 #[cfg(test)]
 mod properties;
 pub(crate) mod reading;
+mod static_pods;
 mod storage;
 mod target;
 #[cfg(test)]
@@ -53,10 +54,12 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
+use crate::api::record::WorkloadRecord;
 use crate::api::{Action, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Trigger};
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
 
+pub(crate) use control_plane::predicts_api_outage;
 pub(crate) use dns::READS as DNS_READS;
 pub(crate) use dns::sight::DnsSight;
 pub use draft::{Draft, Read};
@@ -64,8 +67,10 @@ pub(crate) use drain::acts_on_nodes;
 pub use each::Survey;
 pub(crate) use each::renamed;
 pub(crate) use longhorn_volumes::replenishment_ends;
+pub(crate) use static_pods::ready_static_pods;
 pub use verdict::Verdict;
 pub use workloads::daemon_sets_of;
+pub(crate) use workloads::recovery;
 
 /// One row of the gate table.
 pub struct GateSpec {
@@ -108,6 +113,7 @@ pub const GATES: &[GateSpec] = &[
     alerts::GATE,
     backups::GATE,
     virtual_machines::GATE,
+    static_pods::GATE,
     control_plane::GATE,
     kubelet_reachability::GATE,
 ];
@@ -169,6 +175,10 @@ pub struct RunContext {
     pub hard_stop: Option<HardStop>,
     /// `namespace/name` of the DaemonSets that had a Ready pod on the target at the start.
     pub daemon_sets: Vec<String>,
+    /// `namespace/name` of the target's static pods that were Ready at the start.
+    pub static_pods: Vec<String>,
+    /// The workloads that must recover.
+    pub workloads: Vec<WorkloadRecord>,
     /// What was already failing at the start or waived by a person, so that verify and settle only ask for no worse.
     pub baseline: Vec<Finding>,
 }
@@ -204,6 +214,10 @@ impl GateSpec {
     /// What it reads at a moment: what serves one moment only is not read at the others.
     pub fn reads_at(&self, moment: Moment) -> impl Iterator<Item = SourceId> {
         let needless = match self.id {
+            // Only a run with workloads to recover reads anything then; see `recovery::READS`.
+            GateId::Workloads if moment == Moment::Settle => self.reads,
+            GateId::StaticPods if moment == Moment::Verify => &[SourceId::StaticPods],
+            GateId::StaticPods => &[SourceId::TargetPods],
             GateId::Workloads if moment != Moment::Start => workloads::AT_START_ONLY,
             GateId::Attachments if moment != Moment::Handover => attachments::AT_HANDOVER_ONLY,
             _ => &[],

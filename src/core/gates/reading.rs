@@ -2,14 +2,24 @@
 
 use std::collections::BTreeMap;
 
-use super::listing::{built_in, not_asked};
+use super::listing::{Listing, built_in, not_asked};
 use super::{Draft, GateInput, Read};
 use crate::api::{Document, Evidence, GateId, Moment, Reason, SourceId};
-use crate::facts::{Item, Listed, Maintenance, Node, Observation};
+use crate::facts::{Item, Listed, Maintenance, MirrorPod, Node, Observation, Pod};
 
 /// The objects of a list that every cluster can answer, see [`built_in`].
 pub(crate) fn required<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T>) -> Option<Vec<&'a T>> {
     built_in(draft, source, listed).map(|listing| listing.items)
+}
+
+/// The same for the static pods in a pod list.
+pub(super) fn mirror_pods<'a>(
+    draft: &mut Draft<'a>,
+    source: SourceId,
+    listed: &'a Listed<MirrorPod>,
+) -> Option<Listing<'a, Pod>> {
+    let Listing { items, complete } = built_in(draft, source, listed)?;
+    Some(Listing { items: items.into_iter().filter_map(|pod| pod.0.as_deref()).collect(), complete })
 }
 
 /// The same for what is no list: the answers of the API servers, the matrix.
@@ -76,7 +86,7 @@ pub(super) fn in_flight<'a>(maintenances: &[&'a Maintenance]) -> BTreeMap<&'a st
 }
 
 /// The key of a cluster autoscaler's or an operator's taint that says that the node is about to be deleted.
-pub(super) fn deletion_taint(node: &Node) -> Option<&str> {
+pub(crate) fn deletion_taint(node: &Node) -> Option<&str> {
     node.taints.iter().map(|taint| taint.key.as_str()).find(|key| key.starts_with("ToBeDeleted"))
 }
 

@@ -274,6 +274,7 @@ pub(crate) fn kured_container() -> Value {
         "name": "kured", "image": "ghcr.io/kubereboot/kured:1.23.0",
         "env": [{"name": "KURED_NODE_ID", "valueFrom": {"fieldRef": {"fieldPath": "spec.nodeName"}}}],
         "command": ["/usr/bin/kured", "--reboot-sentinel=/sentinel/reboot-required"],
+        "volumeMounts": [{"name": "sentinel", "mountPath": "/sentinel"}],
         "args": [
             "--period=1m", "--drain-timeout=15m", "--annotate-nodes",
             "--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)",
@@ -288,7 +289,10 @@ pub(crate) fn kured_daemon_set() -> Value {
         "metadata": {"name": "kured", "namespace": "kube-system", "generation": 2, "annotations": {}},
         "spec": {
             "selector": {"matchLabels": {"name": "kured"}},
-            "template": {"metadata": {"labels": {"name": "kured"}}, "spec": {"containers": [kured_container()]}},
+            "template": {"metadata": {"labels": {"name": "kured"}}, "spec": {
+                "containers": [kured_container()],
+                "volumes": [{"name": "sentinel", "hostPath": {"path": "/var/run"}}],
+            }},
         },
         "status": {
             "desiredNumberScheduled": 3, "numberReady": 3, "updatedNumberScheduled": 3, "observedGeneration": 2,

@@ -1,4 +1,4 @@
-//! Gate `workloads`: no pod of the target is lost, none is left, and its DaemonSets come back.
+//! Gate `workloads`: no pod of the target is lost, none is left, and its workloads recover.
 //!
 //! # Checks
 //! - Start, strategy drain: a running pod that nothing would bring back blocks, unless a rule or its annotation
@@ -8,6 +8,8 @@
 //!   closed or identity providers with all their pods here.
 //! - Handover, strategy drain: only pods of DaemonSets, static, finished and skipped ones are left.
 //! - Verify: each DaemonSet that had a Ready pod here at the start has one again.
+//! - Settle: each other workload that had a Ready pod here has recovered. A run on a node that stays cordoned does not
+//!   settle, and checks this at verify.
 //!
 //! # Why
 //! An evicted pod without a controller is gone for good (kubectl drain asks for `--force`, and kured always forces). A
@@ -18,7 +20,7 @@
 //! The target's pods, their owners, `apps/v1` DaemonSets; what the record kept of the start.
 //!
 //! # Blocks which scopes
-//! All at verify, those whose strategy is drain before.
+//! All at verify and settle, those whose strategy is drain before.
 //!
 //! # When unknown
 //! The target's pods could not be read, or one of them could not be understood. What only a warning rests on and could
@@ -27,9 +29,10 @@
 //! # Runbook
 //! `runbooks/PodWithoutController.md`, `PodSkippedWithKured.md`, `PodsRemaining.md`, `DaemonSetPodNotReady.md`,
 //! `PodPinnedToNode.md`, `GraceTooLong.md`, `NoRoomElsewhere.md`, `JobRunningOnTarget.md`, `WebhookOnlyOnTarget.md`,
-//! `IdentityProviderOnlyOnTarget.md`
+//! `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`
 
 mod meanwhile;
+pub(crate) mod recovery;
 mod room;
 #[cfg(test)]
 mod tests;
@@ -46,7 +49,7 @@ use crate::facts::{Item, Listed, Pod};
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
     id: GateId::Workloads,
-    moments: &[Moment::Start, Moment::Handover, Moment::Verify],
+    moments: &[Moment::Start, Moment::Handover, Moment::Verify, Moment::Settle],
     reads: &[
         SourceId::Nodes,
         SourceId::TargetPods,
@@ -69,9 +72,10 @@ pub(super) const GATE: GateSpec = GateSpec {
         Reason::IdentityProviderOnlyOnTarget,
         Reason::PodsRemaining,
         Reason::DaemonSetPodNotReady,
+        Reason::WorkloadNotRecovered,
     ],
     default_policy: Policy::Require,
-    doc: "no pod of the node is lost, and its DaemonSets come back",
+    doc: "no pod of the node is lost; its DaemonSets and evicted workloads recover",
     check,
 };
 
@@ -91,6 +95,10 @@ fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Workloads, input);
     match (input.moment, input.strategy) {
         (Moment::Verify, _) => return returned(draft, input),
+        (Moment::Settle, _) => {
+            recovery::check(&mut draft, input);
+            return draft.finish(format!("the workloads of {} have recovered", input.target));
+        }
         (_, Strategy::CordonOnly) => {
             return draft.not_applicable(Reason::Passed, "cordon-only evicts no pod, so none is lost");
         }
@@ -172,6 +180,9 @@ fn returned<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
         let message = format!("DaemonSet {name} had a Ready pod on {} at the start and has none now", input.target);
         let evidence = Evidence::new(format!("DaemonSet {name}"), "Ready pods on the node", "0", "1");
         draft.block(Reason::DaemonSetPodNotReady, message, evidence);
+    }
+    if input.run.is_some_and(|run| run.was_unschedulable) {
+        recovery::check(&mut draft, input);
     }
     let count = wanted.len();
     draft.finish(match count {

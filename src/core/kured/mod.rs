@@ -16,6 +16,7 @@ mod place;
 pub mod question;
 pub mod release;
 mod selectors;
+mod sentinel;
 mod version;
 mod window;
 pub mod wish;
@@ -28,5 +29,6 @@ pub use judge::{Advice, filters_alerts, gated_by_us, is_gated, judge, strips_the
 pub use look::{Holder, Seen, look};
 pub use place::{Place, Places, container_of, kured_container, lock_annotations, places, places_of};
 pub use selectors::pod_selectors;
+pub use sentinel::{NoSentinel, sentinel_of};
 pub use version::{UnknownVersion, Version};
 pub use window::Window;

@@ -22,8 +22,6 @@ pub struct Place {
     /// `--period`, in seconds: how often kured looks whether its node wants a reboot. The longest of those that share
     /// the lock.
     pub period_seconds: i64,
-    /// `--reboot-sentinel`: the file on the node that stands for a wanted reboot.
-    pub sentinel: String,
     /// `--reboot-sentinel-command`: with it kured never looks at the file.
     pub sentinel_command: Option<String>,
     /// Its own window is not limited: neither days nor times are set.
@@ -194,7 +192,6 @@ fn left_behind(daemon_set: &DaemonSet) -> Option<Place> {
         text: Some(text.clone()),
         concurrency: 1,
         period_seconds: Flag::PERIOD_SECONDS,
-        sentinel: Flag::RebootSentinel.spec().default.to_owned(),
         sentinel_command: None,
         always_open: true,
         runners: Vec::new(),
@@ -215,7 +212,6 @@ fn place(own: &DaemonSet, flags: &Flags, all: &[&DaemonSet]) -> Result<Option<Pl
     if period_seconds <= 0 {
         return Err(format!("--period is `{}`, wanted a time like 1m", flags.shown(Flag::Period)));
     }
-    let sentinel = flags.text(Flag::RebootSentinel).map_err(known)?;
     let sentinel_command = flags.text(Flag::RebootSentinelCommand).map_err(known)?;
     let window = [Flag::RebootDays, Flag::StartTime, Flag::EndTime];
     let is_it = |one: &DaemonSet| one.metadata.namespace == namespace && one.metadata.name == name;
@@ -227,7 +223,6 @@ fn place(own: &DaemonSet, flags: &Flags, all: &[&DaemonSet]) -> Result<Option<Pl
         key,
         concurrency,
         period_seconds,
-        sentinel,
         sentinel_command: (!sentinel_command.is_empty()).then_some(sentinel_command),
         always_open: window.into_iter().all(|flag| flags.origin(flag) == Origin::Default),
         runners: vec![(own.metadata.namespace.clone(), own.metadata.name.clone())],
@@ -248,7 +243,6 @@ pub(super) mod testing {
             text: text.map(str::to_owned),
             concurrency,
             period_seconds: 60,
-            sentinel: "/var/run/reboot-required".into(),
             sentinel_command: None,
             always_open: true,
             runners: vec![("kube-system".into(), "kured".into())],
@@ -391,14 +385,13 @@ mod tests {
         let words = &["--ds-name=kured", "--period=1m", "--start-time=22:00", "--reboot-sentinel-command=test -e /x"];
         let two = kured("kured-gpu", "kube-system", words, json!({}));
         for (row, daemon_sets, wanted) in [
-            ("one", vec![&one], (300, "/sentinel/x", None, true)),
-            ("two on one lock", vec![&one, &two], (300, "/sentinel/x", None, false)),
-            ("the other first", vec![&two, &one], (300, "/var/run/reboot-required", Some("test -e /x"), false)),
+            ("one", vec![&one], (300, None, true)),
+            ("two on one lock", vec![&one, &two], (300, None, false)),
+            ("the other first", vec![&two, &one], (300, Some("test -e /x"), false)),
         ] {
             let Places::Found(places) = places_of(&daemon_sets) else { panic!("{row}") };
             let place = places.first().expect("one");
-            let told =
-                (place.period_seconds, place.sentinel.as_str(), place.sentinel_command.as_deref(), place.always_open);
+            let told = (place.period_seconds, place.sentinel_command.as_deref(), place.always_open);
             assert_eq!(told, wanted, "{row}");
         }
     }

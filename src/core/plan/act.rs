@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 
 use crate::api::Owner;
+use crate::config::Settings;
 use crate::drain::Eviction;
 
 /// One write to the cluster.
@@ -74,6 +75,24 @@ pub enum Act {
         /// Its uid.
         uid: String,
     },
+    /// Creates a pod that checks what the action's pod needs, and changes nothing.
+    CreatePreflightPod {
+        /// Name of the pod.
+        name: String,
+        /// The node.
+        node: String,
+        /// The pod that it stands in for.
+        of: Preflight,
+    },
+    /// Deletes it.
+    DeletePreflightPod {
+        /// Its namespace.
+        namespace: String,
+        /// Name of the pod.
+        name: String,
+        /// Its uid.
+        uid: String,
+    },
     /// Creates the canary's pod; its name is the record's.
     CreateCanaryPod {
         /// Name of the pod.
@@ -105,7 +124,38 @@ pub enum Act {
     },
 }
 
+/// The pod that a preflight check stands in for.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Preflight {
+    /// The pod of action `pod`.
+    ActionPod,
+    /// The pod that creates kured's sentinel at this host path.
+    Sentinel(String),
+}
+
+impl Preflight {
+    /// The namespace of that pod.
+    #[must_use]
+    pub fn namespace<'a>(&self, settings: &'a Settings) -> &'a str {
+        match self {
+            Self::ActionPod => &settings.action.pod.namespace,
+            Self::Sentinel(_) => &settings.kured.sentinel.namespace,
+        }
+    }
+}
+
 impl Act {
+    /// The name of the pod that it creates for the action, if it creates one.
+    #[must_use]
+    pub fn created_pod(&self) -> Option<&str> {
+        match self {
+            Self::CreateActionPod { name, .. }
+            | Self::CreateSentinelPod { name, .. }
+            | Self::CreatePreflightPod { name, .. } => Some(name),
+            _ => None,
+        }
+    }
+
     /// A stable word for logs and metrics.
     #[must_use]
     pub const fn as_str(&self) -> &'static str {
@@ -121,6 +171,8 @@ impl Act {
             Self::CreateSentinelPod { wanted_on: Some(_), .. } => "create-sentinel",
             Self::CreateSentinelPod { wanted_on: None, .. } => "remove-sentinel",
             Self::DeleteSentinelPod { .. } => "delete-sentinel-pod",
+            Self::CreatePreflightPod { .. } => "create-preflight",
+            Self::DeletePreflightPod { .. } => "delete-preflight",
             Self::CreateCanaryPod { .. } => "create-canary",
             Self::DeleteCanaryPod { .. } => "delete-canary",
             Self::SetLock(set) => set.why.as_str(),

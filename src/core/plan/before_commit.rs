@@ -4,10 +4,11 @@ use super::drain::{self, Drained};
 use super::run::{ActionPod, LOOK_SECONDS, Run, SOON_SECONDS, Target};
 use super::time::{after, parse_time, stamp};
 use super::words::Standing;
-use super::{Act, closing, grant, owned, taken};
+use super::{Act, closing, failure, grant, owned, preflight, taken};
 use crate::api::record::Intent;
 use crate::api::{Action, Finding, GateId, MessageKind, Moment, Outcome, Owner, Phase, Reason, Status, Strategy};
 use crate::facts::Node;
+use crate::gates::recovery;
 use crate::planted::{self, Bug};
 
 /// Pods that are named of those that came back.
@@ -37,6 +38,10 @@ pub(super) fn cordoning(run: &mut Run<'_>) {
         return;
     }
     if marked && owned::owner_of(node).is_some_and(|owner| owner == owner_now(run)) {
+        match run.ask(Moment::Cordoned, recovery::affected) {
+            Ok(workloads) => run.status.workloads = workloads,
+            Err(why) => return held_up_by(run, &why),
+        }
         // What kured asks from now on, it asks with the cordon seen.
         run.raise_epoch();
         return match run.strategy() {
@@ -44,6 +49,9 @@ pub(super) fn cordoning(run: &mut Run<'_>) {
             Strategy::CordonOnly if planted::is(Bug::CordonOnlyEvicts) => run.enter(Phase::Draining, "cordoned"),
             Strategy::CordonOnly => run.enter(Phase::Acting, "cordoned; no pod is evicted"),
         };
+    }
+    if !marked && !preflight::has_passed(run, node) {
+        return;
     }
     if run.is_late() {
         return run.back_out(Outcome::HandoverTimeout, Phase::Failed, "the cordon could not be written in time");
@@ -183,6 +191,9 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
             }
         }
         run.look_again_in(if external { LOOK_SECONDS.min(run.settings().go_seconds / 3) } else { 0 });
+        return;
+    }
+    if failure::backs_out(run, &run.action_pod_name(), "the action pod could not be created") {
         return;
     }
     run.act(Act::CreateActionPod {

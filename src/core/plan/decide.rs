@@ -5,9 +5,9 @@ use super::kept::record_of;
 use super::phase_of;
 use super::run::{ActionPod, Run, SOON_SECONDS, Target};
 use super::time::{after, parse_time, stamp};
-use super::{canary, lock, sentinel};
+use super::{canary, lock, preflight, sentinel};
 use crate::api::record::{FindingRecord, OutboxEntry, TimelineEntry};
-use crate::api::{Evidence, Finding, MessageKind, Outcome, Phase, Status};
+use crate::api::{Action, Evidence, Finding, MessageKind, Outcome, Phase, Status};
 use crate::planted::{self, Bug};
 
 /// Entries kept of a record's lists; what is older is dropped first.
@@ -183,6 +183,13 @@ impl Run<'_> {
             if self.status.cordon_off_at.is_some() { "No cordon of ours is on it" } else { "It stays cordoned" };
         let go_on = if outcome == Outcome::NodeOnHold.as_str() {
             format!("maint release {node}")
+        } else if outcome == Outcome::ActionFailed.as_str() {
+            let retry = match (self.status.reboots, self.action()) {
+                (true, Ok(Action::Pod)) => "fix the cause, then retry with",
+                (true, _) => "reboot the node yourself, then",
+                (false, _) => "finish the work yourself, then",
+            };
+            format!("{retry} maint resume {name}; abort: maint cancel {name} --accept")
         } else {
             format!("maint resume {name}")
         };
@@ -244,7 +251,7 @@ impl Run<'_> {
         if !lock::may_end(self, node) || !sentinel::is_gone(self, node) || !self.gave_lock_back() {
             return;
         }
-        if !canary::is_gone(self) {
+        if !canary::is_gone(self) || !preflight::clean_up(self) {
             return self.look_again_in(SOON_SECONDS);
         }
         self.act(Act::RemoveFinalizer);

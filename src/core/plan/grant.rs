@@ -102,7 +102,7 @@ pub(super) fn hand_over(run: &mut Run<'_>, node: &Node) {
         if epoch == 0 {
             run.raise_epoch();
         }
-        if sentinel::is_there(run, node, &place) {
+        if sentinel::is_there(run, node) {
             run.status.message = format!(
                 "waits for kured's question; it looks every {} s while its node wants a reboot",
                 place.period_seconds

@@ -5,7 +5,7 @@
 use super::Act;
 use super::before_commit::returned;
 use super::run::{LOOK_SECONDS, Run, SOON_SECONDS, Target};
-use super::{canary, returning, settle, verify};
+use super::{canary, failure, returning, settle, verify};
 use crate::api::{Moment, Outcome, Phase};
 use crate::config::WhenHealed;
 use crate::facts::Node;
@@ -31,6 +31,9 @@ pub(super) fn step(run: &mut Run<'_>) {
     if run.waits_for_unhalt("held") {
         return run.look_again_in(LOOK_SECONDS);
     }
+    if failure::stops_pending_pod(run) {
+        return;
+    }
     let on_hold = !run.hold_on(node).is_free();
     if let Some(word) = run.new_cancel().filter(|word| word.accept) {
         return accept_cancel(run, node, &word.by);
@@ -51,7 +54,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     }
     if run.settings().when_healed == WhenHealed::Finish {
         let was_back = run.status.returned_at.is_some();
-        if !was_back && returning::is_back(run, node, returning::action_state(run)) {
+        if !was_back && returning::is_back(run, node) {
             returned(run, node);
             return run.enter(Phase::Verifying, "the node is back after all");
         }
@@ -64,6 +67,9 @@ pub(super) fn step(run: &mut Run<'_>) {
 
 /// `maint resume`: proven anew; with `--accept` it goes on as if it were green, and the record says so for ever.
 fn resume(run: &mut Run<'_>, node: &Node, by: &str, accept: bool, unsettled: bool) {
+    if !accept && failure::can_retry(run.input.record) && Run::is_ready(node) && !run.has_new_boot(node) {
+        return failure::retry(run, by);
+    }
     if !accept {
         run.heard_resume();
         canary::resume(run);

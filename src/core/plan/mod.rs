@@ -54,12 +54,15 @@ mod canary;
 mod closing;
 mod decide;
 mod drain;
+mod failure;
 mod grant;
 mod held;
+mod incidents;
 mod kept;
 mod lock;
 mod owned;
 mod pending;
+mod preflight;
 pub mod reports;
 mod returning;
 mod run;
@@ -79,12 +82,15 @@ use crate::api::record::{DnsRecord, Maintenance, MaintenanceStatus};
 use crate::api::{Finding, Moment, Outcome, Phase};
 use crate::config::Settings;
 use crate::drain::{Answers, Awaits};
+use crate::election::Outage;
 use crate::facts::Facts;
 
-pub use act::{Act, LockChange, SetLock};
+pub use act::{Act, LockChange, Preflight, SetLock};
 pub(crate) use annotated::unattended_action;
 pub use annotated::{ANNOTATED_SOURCES, Annotated, annotated, annotated_nodes};
 pub use canary::CANARY_REASONS;
+pub use failure::{Rejection, can_abort, can_retry};
+pub use incidents::api_lost;
 pub(crate) use kept::finding_of;
 pub(crate) use owned::is_proven;
 pub use owned::owner_of;
@@ -119,6 +125,10 @@ pub struct StepInput<'a> {
     pub watched: bool,
     /// DNS over the run so far, by [`crate::dns::Tally`]; none leaves the record's figures as they are.
     pub dns: Option<&'a DnsRecord>,
+    /// The latest outage that this replica has observed.
+    pub outage: Option<Outage>,
+    /// The pod that the API server keeps rejecting, if any.
+    pub rejection: Option<&'a Rejection>,
     /// Now.
     pub now: Timestamp,
 }
@@ -161,6 +171,7 @@ pub fn step(input: &StepInput<'_>) -> Step {
     run.status.term = input.term;
     run.status.observed_generation = input.record.metadata.generation.unwrap_or_default();
     run.keep_dns();
+    incidents::record(&mut run, phase);
     canary::judge(&mut run);
     run.hear_what_is_idle(phase);
     if phase.is_committed() && phase != Phase::Held && run.boot_id_before().is_empty() {

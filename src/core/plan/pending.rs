@@ -221,6 +221,7 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[crate::api::Finding]) {
         // The field alone: the taint follows it. What bears our mark and our name is ours already.
         was_unschedulable: node.unschedulable && !run.is_our_cordon(node),
         daemon_sets: gates::daemon_sets_of(&run.input.facts.target_pods, run.node_name()),
+        static_pods: gates::ready_static_pods(&run.input.facts.target_pods, run.node_name()),
         ..NodeRecord::default()
     });
     run.status.window = began_in(run);

@@ -1,11 +1,8 @@
 //! Returning: the node goes down and comes back. Only a new boot ID proves a reboot.
-//!
-//! A scope without a reboot is held as soon as its action reports failure. With a reboot only the deadline tells: the
-//! reboot itself ends the pod or cuts the connection of the command that ordered it, and both then report failure.
 
 use super::before_commit::returned;
 use super::run::{ActionPod, Run, SOON_SECONDS, Target};
-use super::{held, taken};
+use super::{failure, held, taken};
 use crate::api::{Action, Outcome, Phase};
 use crate::facts::Node;
 use crate::planted::{self, Bug};
@@ -22,8 +19,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     if taken::lock_gone(run, node) {
         return;
     }
-    let action = action_state(run);
-    if is_back(run, node, action) {
+    if is_back(run, node) {
         returned(run, node);
         if run.status.reboots {
             let why = format!("back with boot {} (was {})", node.boot_id, run.boot_id_before());
@@ -31,30 +27,29 @@ pub(super) fn step(run: &mut Run<'_>) {
         }
         return run.enter(Phase::Verifying, "the action is over and the node is Ready");
     }
-    if action == ActionState::Failed && !run.status.reboots {
-        run.warn("the action reported failure");
-        return run.hold(Outcome::ActionFailed.as_str(), "critical", "the action reported failure");
+    if failure::holds(run, node) {
+        return;
     }
     if run.is_late() {
-        let (outcome, why) = late(run, node, action);
+        let (outcome, why) = late(run, node);
         return run.hold(outcome.as_str(), "critical", why);
     }
     run.look_again_in(SOON_SECONDS);
 }
 
 /// Whether the node did what the scope asks and is Ready.
-pub(super) fn is_back(run: &Run<'_>, node: &Node, action: ActionState) -> bool {
-    let acted = if run.status.reboots { run.has_new_boot(node) } else { action == ActionState::Succeeded };
+pub(super) fn is_back(run: &Run<'_>, node: &Node) -> bool {
+    let acted = if run.status.reboots { run.has_new_boot(node) } else { has_succeeded(run) };
     (acted || planted::is(Bug::TakesOldBoot)) && Run::is_ready(node)
 }
 
-fn late(run: &Run<'_>, node: &Node, action: ActionState) -> (Outcome, String) {
+fn late(run: &Run<'_>, node: &Node) -> (Outcome, String) {
     let limit = run.status.limits.as_ref().map_or(0, |limits| limits.return_seconds);
     if !Run::is_ready(node) {
         return (Outcome::NodeNotBack, format!("not Ready {limit} s after the act"));
     }
-    if action == ActionState::Failed {
-        return (Outcome::ActionFailed, "the action reported failure and the boot ID is the same".to_owned());
+    if let Some(failure) = &run.status.action_failure {
+        return (Outcome::ActionFailed, format!("the action reported failure and the boot ID is the same: {failure}"));
     }
     if run.status.reboots {
         return (Outcome::NodeDidNotReboot, format!("Ready after {limit} s with the boot ID it had"));
@@ -62,29 +57,10 @@ fn late(run: &Run<'_>, node: &Node, action: ActionState) -> (Outcome, String) {
     (Outcome::ActionFailed, format!("the action did not end within {limit} s"))
 }
 
-/// How far the action is.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum ActionState {
-    /// At work, or not to be seen.
-    Running,
-    /// Ended well.
-    Succeeded,
-    /// Ended badly.
-    Failed,
-}
-
-pub(super) fn action_state(run: &Run<'_>) -> ActionState {
+fn has_succeeded(run: &Run<'_>) -> bool {
     match run.action() {
-        Ok(Action::External) => match &run.input.record.spec.action_done {
-            None => ActionState::Running,
-            Some(word) if word.failed => ActionState::Failed,
-            Some(_) => ActionState::Succeeded,
-        },
-        Ok(Action::Pod) => match run.action_pod() {
-            ActionPod::There(pod) if pod.phase == "Succeeded" => ActionState::Succeeded,
-            ActionPod::There(pod) if pod.phase == "Failed" => ActionState::Failed,
-            _ => ActionState::Running,
-        },
-        Ok(Action::Kured) | Err(_) => ActionState::Running,
+        Ok(Action::External) => run.input.record.spec.action_done.as_ref().is_some_and(|done| !done.failed),
+        Ok(Action::Pod) => matches!(run.action_pod(), ActionPod::There(pod) if pod.phase == "Succeeded"),
+        Ok(Action::Kured) | Err(_) => false,
     }
 }

@@ -189,14 +189,16 @@ impl<'a> Run<'a> {
 
     /// The pod that acts for this record.
     pub(super) fn action_pod(&self) -> ActionPod<'a> {
-        let never = !matches!(self.action(), Ok(Action::Pod));
-        if never || matches!(self.input.facts.action_pods, Observation::Absent { .. }) {
-            // Another action, or no such namespace: there is no pod.
+        if self.action() == Ok(Action::Pod) { self.own_pod(&self.action_pod_name()) } else { ActionPod::Missing }
+    }
+
+    /// An action, sentinel or preflight pod, by name.
+    pub(super) fn own_pod(&self, name: &str) -> ActionPod<'a> {
+        if matches!(self.input.facts.action_pods, Observation::Absent { .. }) {
             return ActionPod::Missing;
         }
         let pods = self.current(&self.input.facts.action_pods, Pod::ACTIONS.max_age_seconds);
         let Some(pods) = pods else { return ActionPod::Unreadable };
-        let name = self.action_pod_name();
         let found = pods.iter().find_map(|item| match item {
             Item::Good(pod) if pod.metadata.name == name => Some(ActionPod::There(pod)),
             Item::Malformed(bad) if bad.object.ends_with(&format!("/{name}")) => Some(ActionPod::Unreadable),
@@ -251,6 +253,8 @@ impl<'a> Run<'a> {
             was_unschedulable: self.was_unschedulable(),
             returned_at: parse_time(self.status.returned_at.as_ref()),
             daemon_sets: self.status.node.as_ref().map(|node| node.daemon_sets.clone()).unwrap_or_default(),
+            static_pods: self.status.node.as_ref().map(|node| node.static_pods.clone()).unwrap_or_default(),
+            workloads: self.status.workloads.clone(),
             baseline: self.status.baseline.iter().filter_map(finding_of).collect(),
             hard_stop: self
                 .status

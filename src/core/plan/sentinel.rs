@@ -3,51 +3,35 @@
 //! The file says whose it is. It is made only where there is none, and removed only where it still says so: a wish that
 //! kured's node has by itself is neither ours nor touched.
 
-use super::Act;
 use super::grant::wishes_itself;
-use super::run::{LOOK_SECONDS, Run, SOON_SECONDS};
+use super::run::{ActionPod, LOOK_SECONDS, Run, SOON_SECONDS};
 use super::time::{after, parse_time, stamp};
+use super::{Act, failure, preflight};
 use crate::api::record::Sentinel;
 use crate::api::{Action, MessageKind, Outcome, Phase, Trigger};
-use crate::facts::{Node, Observation, Pod};
-use crate::kured::{Place, Places};
+use crate::facts::{DaemonSet, Node, Pod};
+use crate::gates::acts_on_nodes;
+use crate::kured::{Places, kured_container, sentinel_of};
 
 /// A request that was sent is done or refused by then (`--request-timeout` of kube-apiserver), in seconds.
 const LATE_CREATE_SECONDS: i64 = 60;
 /// Folders that a boot empties.
 const VOLATILE: &[&str] = &["/run/", "/var/run/"];
 
-/// One of the two pods.
-enum ShortPod<'a> {
-    Unreadable,
-    Missing,
-    There(&'a Pod),
-}
-
 impl<'a> Run<'a> {
     fn sentinel_pod_name(&self, remove: bool) -> String {
         format!("maint-{}-sentinel{}", self.name(), if remove { "-off" } else { "" })
     }
 
-    fn sentinel_pod(&self, remove: bool) -> ShortPod<'a> {
-        if matches!(self.input.facts.action_pods, Observation::Absent { .. }) {
-            return ShortPod::Missing;
-        }
-        let pods = self.current(&self.input.facts.action_pods, Pod::ACTIONS.max_age_seconds);
-        let Some(pods) = pods else { return ShortPod::Unreadable };
-        let name = self.sentinel_pod_name(remove);
-        let found = pods.iter().find_map(|item| match item {
-            crate::facts::Item::Good(pod) if pod.metadata.name == name => Some(ShortPod::There(pod)),
-            crate::facts::Item::Malformed(bad) if bad.object.ends_with(&format!("/{name}")) => {
-                Some(ShortPod::Unreadable)
-            }
-            _ => None,
-        });
-        found.unwrap_or(ShortPod::Missing)
+    fn sentinel_pod(&self, remove: bool) -> ActionPod<'a> {
+        self.own_pod(&self.sentinel_pod_name(remove))
     }
 
     /// A pod that this run itself put on the node for a moment: no drain moves it.
     pub(super) fn is_short_pod(&self, pod: &Pod) -> bool {
+        if acts_on_nodes(self.input.settings, pod) && pod.metadata.name == preflight::pod_name(self) {
+            return true;
+        }
         let has = self.status.kured.as_ref().is_some_and(|kured| kured.sentinel.is_some());
         has && pod.metadata.namespace == self.input.settings.kured.sentinel.namespace
             && [false, true].iter().any(|remove| pod.metadata.name == self.sentinel_pod_name(*remove))
@@ -68,21 +52,25 @@ impl<'a> Run<'a> {
     }
 }
 
-/// Why kured cannot be made to reboot by hand, if so.
-fn impossible(run: &Run<'_>, place: &Place) -> Option<String> {
+/// The host path of the sentinel that the target's kured reads, or why maint cannot create it.
+pub(super) fn host_path(run: &Run<'_>) -> Result<String, String> {
     if run.input.settings.kured.sentinel.image.is_empty() {
-        return Some(
+        return Err(
             "kured can be asked only by its sentinel file, and there is no image for the pod that makes it: set \
              [kured.sentinel] image, or choose another action"
                 .to_owned(),
         );
     }
-    let command = place.sentinel_command.as_ref()?;
-    Some(format!(
-        "kured asks the command `{command}` (--reboot-sentinel-command of {}) and looks at no file: make that command \
-         want a reboot, or choose another action",
-        place.object()
-    ))
+    // Node pools can share a lock and differ in their sentinel: the DaemonSet with a pod on the target comes first.
+    let pods = run.kured_pods().unwrap_or_default();
+    let runs_here = |set: &DaemonSet| {
+        let mut owners =
+            pods.iter().filter(|pod| pod.metadata.namespace == set.metadata.namespace).flat_map(|pod| &pod.controller);
+        owners.any(|owner| owner.name == set.metadata.name)
+    };
+    let kureds = run.input.facts.daemon_sets.good().filter_map(|set| Some((set, kured_container(set)?)));
+    let (set, container) = kureds.min_by_key(|(set, _)| !runs_here(set)).ok_or("no DaemonSet runs kured")?;
+    sentinel_of(container).map_err(|why| format!("{why} (DaemonSet {})", set.metadata.full_name()))
 }
 
 /// Pending: why a reboot by kured cannot be begun, if so.
@@ -95,43 +83,41 @@ pub(super) fn refuses(run: &Run<'_>, node: &Node) -> Option<String> {
         // Gates speak of what cannot be read.
         Places::Unreadable(_) => None,
         Places::Found(_) if run.trigger() == Trigger::Unattended || wishes_itself(run, Some(node)) => None,
-        Places::Found(_) => impossible(run, &run.kured_place()?),
+        Places::Found(_) => host_path(run).err(),
     }
 }
 
 /// Acting, and kured has not asked since the cordon: true where the sentinel is there, or is none of our business.
-pub(super) fn is_there(run: &mut Run<'_>, node: &Node, place: &Place) -> bool {
+pub(super) fn is_there(run: &mut Run<'_>, node: &Node) -> bool {
     let Some(sentinel) = run.status.kured.as_ref().and_then(|kured| kured.sentinel.clone()) else {
         if run.trigger() == Trigger::Unattended || wishes_itself(run, None) {
             return true;
         }
-        if let Some(why) = impossible(run, place) {
+        let path = match host_path(run) {
+            Ok(path) => path,
             // It was begun on the word of kured's annotation: then its question comes, or the deadline.
-            if wishes_itself(run, Some(node)) {
-                return true;
+            Err(_) if wishes_itself(run, Some(node)) => return true,
+            Err(why) => {
+                run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
+                return false;
             }
-            run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
-            return false;
-        }
-        let asked_at = stamp(run.input.now);
-        run.kured_mut().sentinel = Some(Sentinel { path: place.sentinel.clone(), asked_at, removed_at: String::new() });
-        run.note(format!("kured's sentinel {} is put on the node", place.sentinel));
+        };
+        run.note(format!("kured's sentinel {path} is put on the node"));
+        run.kured_mut().sentinel = Some(Sentinel { path, asked_at: stamp(run.input.now), removed_at: String::new() });
         run.look_again_in(0);
         return false;
     };
+    if failure::backs_out(run, &run.sentinel_pod_name(false), "kured's sentinel could not be created") {
+        return false;
+    }
     match run.sentinel_pod(false) {
-        ShortPod::Unreadable => run.look_again_in(SOON_SECONDS),
-        ShortPod::There(pod) if pod.phase == "Succeeded" => return true,
-        ShortPod::There(pod) if pod.phase == "Failed" => {
-            let (namespace, name) = (&pod.metadata.namespace, &pod.metadata.name);
-            let why = format!("kured's sentinel could not be made: kubectl -n {namespace} logs {name}");
-            run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
-        }
-        ShortPod::There(_) => {
+        ActionPod::Unreadable => run.look_again_in(SOON_SECONDS),
+        ActionPod::There(pod) if pod.phase == "Succeeded" => return true,
+        ActionPod::There(_) => {
             run.status.message = format!("kured's sentinel {} is being put on the node", sentinel.path);
             run.look_again_in(SOON_SECONDS);
         }
-        ShortPod::Missing => {
+        ActionPod::Missing => {
             run.act(Act::CreateSentinelPod {
                 name: run.sentinel_pod_name(false),
                 node: run.node_name().to_owned(),
@@ -149,7 +135,7 @@ pub(super) fn is_there(run: &mut Run<'_>, node: &Node, place: &Place) -> bool {
 pub(super) fn is_gone(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     let Some(sentinel) = run.status.kured.as_ref().and_then(|kured| kured.sentinel.clone()) else { return true };
     let (make, take) = (run.sentinel_pod(false), run.sentinel_pod(true));
-    if matches!(make, ShortPod::Unreadable) || matches!(take, ShortPod::Unreadable) {
+    if matches!(make, ActionPod::Unreadable) || matches!(take, ActionPod::Unreadable) {
         run.look_again_in(SOON_SECONDS);
         return false;
     }
@@ -170,7 +156,7 @@ pub(super) fn is_gone(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     }
     let mut left = false;
     for pod in [make, take] {
-        if let ShortPod::There(pod) = pod {
+        if let ActionPod::There(pod) = pod {
             run.delete_short_pod(pod);
             left = true;
         }
@@ -181,15 +167,15 @@ pub(super) fn is_gone(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     !left
 }
 
-fn take_away(run: &mut Run<'_>, sentinel: &Sentinel, make: &ShortPod<'_>, take: &ShortPod<'_>) {
+fn take_away(run: &mut Run<'_>, sentinel: &Sentinel, make: &ActionPod<'_>, take: &ActionPod<'_>) {
     run.still(&format!("kured's sentinel {} is taken off the node", sentinel.path));
     run.look_again_in(SOON_SECONDS);
-    if let ShortPod::There(pod) = make {
+    if let ActionPod::There(pod) = make {
         // Else it could make the file anew.
         return run.delete_short_pod(pod);
     }
     match take {
-        ShortPod::There(pod) if pod.is_finished() => {
+        ActionPod::There(pod) if pod.is_finished() => {
             if pod.phase == "Failed" {
                 let (node, name) = (run.node_name(), &pod.metadata.name);
                 let text = format!(
@@ -206,8 +192,8 @@ fn take_away(run: &mut Run<'_>, sentinel: &Sentinel, make: &ShortPod<'_>, take: 
             }
             run.still("");
         }
-        ShortPod::There(_) | ShortPod::Unreadable => {}
-        ShortPod::Missing => {
+        ActionPod::There(_) | ActionPod::Unreadable => {}
+        ActionPod::Missing => {
             let since = parse_time(run.status.step_started_at.as_ref());
             if since.is_some_and(|since| run.input.now < after(since, LATE_CREATE_SECONDS)) {
                 // The pod that makes it may still come.

@@ -185,7 +185,7 @@ fn proof(run: &Run<'_>) -> String {
         parts.push(format!("matrix {} -> {}", matrix.before, matrix.after));
     }
     if let Some(drain) = &run.status.drain {
-        parts.push(format!("{} pods moved", drain.evicted));
+        parts.push(format!("{} {} moved", drain.evicted, if drain.evicted == 1 { "pod" } else { "pods" }));
     }
     if let Some(dns) = &run.status.dns {
         parts.push(dns.to_string());

@@ -6,7 +6,7 @@ use super::run::{LOOK_SECONDS, Run, SOON_SECONDS, Target};
 use super::time::{after, parse_time, stamp};
 use super::{Act, canary, owned, settle};
 use crate::api::record::MatrixRecord;
-use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase};
+use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason};
 use crate::facts::{Item, Node, Observation};
 use crate::matrix::Probe;
 use crate::planted::{self, Bug};
@@ -23,7 +23,7 @@ pub(super) fn step(run: &mut Run<'_>) {
     let findings = run.findings(Moment::Verify);
     run.keep_findings(&findings);
     // Findings go with their phase, and this one has to reach the morning.
-    if let Some(moved) = findings.iter().find(|finding| finding.reason == crate::api::Reason::NodeAddressChanged) {
+    if let Some(moved) = findings.iter().find(|finding| finding.reason == Reason::NodeAddressChanged) {
         run.warn(&moved.message);
     }
     note_matrix(run);
@@ -158,6 +158,11 @@ fn green(run: &mut Run<'_>, node: &Node) {
         return;
     }
     if run.was_unschedulable() {
+        let waiting =
+            run.status.findings.iter().find(|finding| finding.reason == Reason::WorkloadNotRecovered.as_str());
+        if let Some(message) = waiting.map(|finding| finding.message.clone()) {
+            run.warn(message);
+        }
         return settle::leave_their_cordon(run, node);
     }
     let matrix = run.status.matrix.as_ref().map(|matrix| matrix.after.clone()).unwrap_or_default();

@@ -97,6 +97,16 @@ pub fn wanted(record: &Maintenance, settings: &Settings, awaits: Option<&Awaits>
     if phase == Phase::Held && unsettled {
         sources.extend(gates::sources_of(Moment::Settle, settings));
     }
+    let checks_recovery = record.status.as_ref().is_some_and(|status| {
+        let stays_cordoned = status.node.as_ref().is_some_and(|node| node.was_unschedulable);
+        let is_due = phase == Phase::Settling
+            || unsettled
+            || (stays_cordoned && matches!(phase, Phase::Verifying | Phase::Held));
+        is_due && !status.workloads.is_empty()
+    });
+    if phase == Phase::Cordoning || checks_recovery {
+        sources.extend(gates::recovery::READS);
+    }
     if matches!(phase, Phase::Verifying | Phase::Held) {
         // Who is told of a broken pair is told how many volumes cannot rebuild meanwhile.
         sources.insert(SourceId::LonghornVolumes);

@@ -117,6 +117,7 @@ impl Run<'_> {
         match (phase, word.accept) {
             // `held` obeys it.
             (Phase::Held, true) => return,
+            (Phase::Returning, true) if super::can_abort(self.input.record) => return,
             (Phase::Held, false) => self.warn(format!(
                 "{} cancelled it while it was held: the node stays as it is until `maint cancel {} --accept`",
                 word.by,

@@ -3,8 +3,8 @@
 //! It asks every gate of moment `settle`, about no node in particular, and what is no gate: the DaemonSets, cordons with
 //! their owner, whether clocks agree, which boots nobody has proven yet. Pure; it changes nothing and repairs nothing.
 //!
-//! Two gates of that moment are left out: `control` (a halt is what a power-off begins with, and no fault) and `kured`
-//! (whether kured is set up right is `maint doctor`'s question).
+//! Three gates of that moment are left out: `control` (a halt is what a power-off begins with, and no fault), `kured`
+//! (`maint doctor` checks its setup) and `workloads` (it compares with what a run recorded).
 
 mod cordons;
 mod own;
@@ -128,11 +128,19 @@ const PARTS: &[Part] = &[
 
 /// Of faults these come first, since each can be the cause of those after it and of all others: no volume heals on a node
 /// that is cordoned, no DNS pod starts without its network.
-const CAUSES: &[&str] =
-    &["nodes", "nodes-ready", "control-plane", "kubelet-reachability", "network-agent", "cordons", "longhorn-system"];
+const CAUSES: &[&str] = &[
+    "nodes",
+    "nodes-ready",
+    "control-plane",
+    "static-pods",
+    "kubelet-reachability",
+    "network-agent",
+    "cordons",
+    "longhorn-system",
+];
 
 /// Gates of moment `settle` that say nothing of whether the cluster is whole.
-const LEFT_OUT: &[GateId] = &[GateId::Control, GateId::Kured];
+const LEFT_OUT: &[GateId] = &[GateId::Control, GateId::Kured, GateId::Workloads];
 
 /// The target of gates that ask about no node in particular. No Node can have this name.
 pub(crate) const NO_NODE: &str = "no node";

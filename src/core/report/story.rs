@@ -116,6 +116,8 @@ pub fn story(record: &Maintenance, paint: Paint, now: Timestamp) -> String {
     words(&mut text, spec);
     let warnings: Vec<_> = status.warnings.iter().map(|warning| vec![tame(warning)]).collect();
     section(&mut text, "warnings", &warnings);
+    let output = status.action_failure.iter().flat_map(|failure| failure.output.lines());
+    section(&mut text, "last output of the action", &output.map(|line| vec![tame(line)]).collect::<Vec<_>>());
     messages(&mut text, &status.outbox);
     text
 }
@@ -160,7 +162,11 @@ fn needs_of(record: &Maintenance, status: &MaintenanceStatus) -> Vec<(String, &'
             if status.matrix.as_ref().is_some_and(|matrix| !matrix.broken.is_empty()) {
                 wanted.push(("maint matrix".to_owned(), "ask every path again"));
             }
-            wanted.push((format!("maint resume {name}"), "verify again now, go on when green"));
+            let retries = crate::plan::can_retry(record);
+            wanted.push((
+                format!("maint resume {name}"),
+                if retries { "retry the action" } else { "verify again now, go on when green" },
+            ));
             wanted.push((format!("maint resume {name} --accept"), "go on as if green"));
             wanted.push((format!("maint cancel {name} --accept"), "uncordon unproven and end it"));
         }

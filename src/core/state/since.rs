@@ -44,6 +44,7 @@ const ABOUT_THE_TARGET: &[Reason] = &[
     Reason::IdentityProviderOnlyOnTarget,
     Reason::PodsRemaining,
     Reason::DaemonSetPodNotReady,
+    Reason::WorkloadNotRecovered,
     Reason::DatabasePrimaryCannotMove,
     Reason::DatabasePrimaryOnTarget,
     Reason::DatabaseGoesDown,

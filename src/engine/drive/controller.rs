@@ -179,6 +179,7 @@ where
                 nudges: Nudges::default(),
                 fresh: None,
                 awaits: None,
+                rejection: None,
             };
             let over = Arc::clone(over);
             let handle = self.env.tasks.spawn(async move {

@@ -10,7 +10,7 @@ use maint_core::api::record::{Maintenance, MaintenanceStatus};
 use maint_core::config::Settings;
 use maint_core::drain::{Awaits, Eviction, Lane};
 use maint_core::facts::Facts;
-use maint_core::plan::{self, Act, OwnSeat, Step, StepInput};
+use maint_core::plan::{self, Act, OwnSeat, Rejection, Step, StepInput};
 use maint_core::planted::{self, Bug};
 use tokio::sync::{Mutex, Notify};
 
@@ -22,7 +22,7 @@ use super::nudges::{Look, Nudges};
 use super::outbox::Outbox;
 use super::pods::Pods;
 use super::records::Records;
-use crate::execute::Fenced;
+use crate::execute::{Fenced, WriteError};
 use crate::lead::LeaseGuard;
 use crate::ports::{Observe, Wanted};
 use crate::runtime::{Clock, Instant};
@@ -95,6 +95,8 @@ pub struct Driver<O, F, R> {
     pub(super) fresh: Option<Fresh>,
     /// What a drain waited for at the last step.
     pub(super) awaits: Option<Awaits>,
+    /// The pod that the API server keeps rejecting.
+    pub(super) rejection: Option<Rejection>,
 }
 
 /// Waits between tries that failed, longer each time. Without jitter: one driver writes a record, so nobody else comes
@@ -191,7 +193,10 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
         self.evictions.begin();
         let record = match self.ports.records.get(&self.name).await {
             Ok(Some(record)) => record,
-            Ok(None) => return Turn::End(DriverEnd::Gone),
+            Ok(None) => {
+                self.outbox.track(None);
+                return Turn::End(DriverEnd::Gone);
+            }
             Err(error) => {
                 tracing::warn!(record = self.name, %error, "could not read the record");
                 return Turn::Retry;
@@ -262,7 +267,7 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
     }
 
     /// Does what a step asks for. Evictions are only handed over; every other act waits until none is on its way.
-    async fn act(&self, record: &Maintenance, step: &Step) -> Option<Turn> {
+    async fn act(&mut self, record: &Maintenance, step: &Step) -> Option<Turn> {
         let drains = matches!(plan::phase_of(record), Phase::Cordoning | Phase::Draining | Phase::Acting);
         self.pods.want(drains);
         self.dns.want(plan::phase_of(record).is_in_flight());
@@ -289,12 +294,25 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
             if matches!(act, Act::CreateActionPod { .. }) && !self.is_unchanged(record).await {
                 return Some(Turn::Retry);
             }
-            if let Err(error) = self.ports.fenced.perform(&self.guard, record, act).await {
+            let result = self.ports.fenced.perform(&self.guard, record, act).await;
+            if let Some(pod) = act.created_pod() {
+                self.count_rejection(pod, result.as_ref().err());
+            }
+            if let Err(error) = result {
                 tracing::info!(record = self.name, act = act.as_str(), category = error.category(), %error, "did not act");
                 return Some(Turn::Retry);
             }
         }
         None
+    }
+
+    fn count_rejection(&mut self, pod: &str, error: Option<&WriteError>) {
+        let before = self.rejection.take().filter(|known| known.pod == pod).map_or(0, |known| known.count);
+        self.rejection = error.and_then(WriteError::rejection).map(|message| Rejection {
+            pod: pod.to_owned(),
+            message: message.to_owned(),
+            count: before.saturating_add(1),
+        });
     }
 
     /// Decides the next step, on as much of the world as is needed.
@@ -348,6 +366,8 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
             seat: self.seat.as_ref(),
             watched: self.pods.is_watching(),
             dns: dns.as_ref(),
+            outage: self.guard.availability().outage,
+            rejection: self.rejection.as_ref(),
             now: self.clock.now(),
         });
         self.outbox.mark(&mut step.status.outbox);
@@ -356,6 +376,7 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
     }
 
     fn offer(&self, record: &Maintenance) {
+        self.outbox.track(Some(record));
         if let Some(status) = &record.status {
             self.outbox.offer(&record.spec.node_name, &status.outbox);
         }

@@ -7,7 +7,8 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
-use maint_core::api::record::{MaintenanceStatus, OutboxEntry};
+use maint_core::api::record::{Maintenance, MaintenanceStatus, OutboxEntry};
+use maint_core::plan;
 use maint_core::planted::{self, Bug};
 use maint_core::report::delivery;
 use tokio::sync::{Notify, mpsc};
@@ -20,6 +21,8 @@ pub struct Courier {
     delivery: Delivery,
     receivers: Vec<String>,
     boxes: Mutex<BTreeMap<String, Mailbox>>,
+    /// The runs in flight, by name. They outlast their drivers, which end with the Lease.
+    in_flight: Mutex<BTreeMap<String, Maintenance>>,
 }
 
 /// What came back for one record.
@@ -36,7 +39,7 @@ impl Courier {
         receivers: Vec<String>,
         mut results: mpsc::UnboundedReceiver<Outcome>,
     ) -> Arc<Self> {
-        let courier = Arc::new(Self { delivery, receivers, boxes: Mutex::default() });
+        let courier = Arc::new(Self { delivery, receivers, boxes: Mutex::default(), in_flight: Mutex::default() });
         let sorter = Arc::clone(&courier);
         env.tasks.spawn(async move {
             while let Some(outcome) = results.recv().await {
@@ -58,6 +61,22 @@ impl Courier {
                 known.wake.notify_one();
             }
         });
+    }
+
+    /// Notifies of an API outage for each run in flight, and waits for the delivery. The caller sets a limit.
+    pub async fn notify_api_lost(self: &Arc<Self>, since: Timestamp, now: Timestamp) {
+        let records = std::mem::take(&mut *self.in_flight.lock().unwrap_or_else(PoisonError::into_inner));
+        for (name, record) in records {
+            let Some(entry) = plan::api_lost(&record, since, now) else { continue };
+            let (wake, mut entries) = (Arc::new(Notify::new()), [entry]);
+            let mut outbox = Outbox::new(Arc::clone(self), name, Arc::clone(&wake));
+            outbox.offer(&record.spec.node_name, &entries);
+            while !outbox.are_settled(&entries, now) {
+                wake.notified().await;
+                outbox.mark(&mut entries);
+                outbox.written();
+            }
+        }
     }
 
     /// Whether every receiver has got, or will never get, all that a record tells.
@@ -87,6 +106,16 @@ impl Outbox {
     pub fn new(courier: Arc<Courier>, record: String, wake: Arc<Notify>) -> Self {
         courier.with(|boxes| boxes.insert(record.clone(), Mailbox { outcomes: Vec::new(), wake }));
         Self { courier, record, unwritten: Vec::new() }
+    }
+
+    /// Keeps the record while it is in flight, for [`Courier::notify_api_lost`].
+    pub fn track(&self, record: Option<&Maintenance>) {
+        let mut in_flight = self.courier.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
+        if let Some(record) = record.filter(|record| plan::phase_of(record).is_in_flight()) {
+            in_flight.entry(self.record.clone()).or_insert_with(|| record.clone());
+        } else {
+            in_flight.remove(&self.record);
+        }
     }
 
     /// Marks in an outbox what came back.

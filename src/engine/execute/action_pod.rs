@@ -40,6 +40,7 @@ pub(super) fn manifest(action: &PodAction, name: &str, node: &str, boot_id: &str
                 "command": command,
                 "env": [{"name": "EXPECTED_BOOT_ID", "value": boot_id}],
                 "securityContext": {"privileged": true, "runAsUser": 0},
+                "terminationMessagePolicy": "FallbackToLogsOnError",
                 "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
             }],
         },

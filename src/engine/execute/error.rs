@@ -58,6 +58,19 @@ impl WriteError {
         }
     }
 
+    /// The API server's message, if it answered and did not accept the request.
+    #[must_use]
+    pub fn rejection(&self) -> Option<&str> {
+        match self {
+            Self::NotFound(message)
+            | Self::Refused(message)
+            | Self::Forbidden(message)
+            | Self::Invalid(message)
+            | Self::Server(message) => Some(message),
+            _ => None,
+        }
+    }
+
     /// The same of a request that changes nothing.
     #[must_use]
     pub fn of_read(self) -> Self {

@@ -11,6 +11,7 @@ mod eviction;
 mod kured_lock;
 mod node;
 mod port;
+pub(crate) mod preflight_pod;
 mod report;
 mod sentinel_pod;
 mod state;
@@ -181,6 +182,11 @@ impl<C: Calls> Fenced for KubeFenced<C> {
             Act::DeleteSentinelPod { name, uid } => {
                 self.delete_pod(guard, &self.settings.kured.sentinel.namespace, name, uid).await
             }
+            Act::CreatePreflightPod { name, node, of } => {
+                let pod = preflight_pod::manifest(&self.settings, of, name, node);
+                self.create_pod(guard, of.namespace(&self.settings), pod).await
+            }
+            Act::DeletePreflightPod { namespace, name, uid } => self.delete_pod(guard, namespace, name, uid).await,
             Act::CreateCanaryPod { name, node, mark } => {
                 let pod = canary_pod::manifest(&self.settings.canary, record, name, node, mark);
                 self.create_pod(guard, names::CANARY, pod).await

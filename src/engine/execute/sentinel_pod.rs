@@ -81,6 +81,7 @@ pub(super) fn manifest(settings: &SentinelPod, asked: &Asked<'_>) -> Value {
                     "runAsUser": 0, "capabilities": {"drop": ["ALL"]},
                 },
                 "volumeMounts": [{"name": "folder", "mountPath": FOLDER}],
+                "terminationMessagePolicy": "FallbackToLogsOnError",
                 "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
             }],
             "volumes": [{"name": "folder", "hostPath": {"path": folder, "type": "Directory"}}],

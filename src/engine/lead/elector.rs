@@ -6,7 +6,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use maint_core::config::Election;
-use maint_core::election::{Action, Answer, BadElection, Event, EventKind, Limits, Lost, Request, State, Term, step};
+use maint_core::election::{
+    Action, Answer, Availability, BadElection, Event, EventKind, Limits, Lost, Request, State, Term, step,
+};
 use tokio::sync::{mpsc, oneshot, watch};
 
 use super::guard::{LeaseGuard, Validity};
@@ -164,6 +166,8 @@ pub(super) fn candidate<S: LeaseStore>(
         wake: None,
         leaving: Vec::new(),
         resigns: false,
+        limits,
+        availability: watch::Sender::default(),
     };
     Ok((Candidacy { identity: identity.into(), leadership, wishes }, elector.run(wished)))
 }
@@ -178,6 +182,8 @@ struct Elector<S> {
     wake: Option<Instant>,
     leaving: Vec<oneshot::Sender<Release>>,
     resigns: bool,
+    limits: Limits,
+    availability: watch::Sender<Availability>,
 }
 
 /// What is shown. However the task ends, its guard ends with it.
@@ -243,6 +249,7 @@ impl<S: LeaseStore> Elector<S> {
             () = at(valid_until) => Some(EventKind::Wake),
             answer = answered(&mut self.in_flight) => {
                 self.in_flight = None;
+                self.availability.send_modify(|known| known.observe(&answer, &self.limits, clock.now()));
                 Some(EventKind::Answer(answer))
             }
             wish = wished.recv() => wish.map(|wish| self.wish(wish)),
@@ -281,7 +288,12 @@ impl<S: LeaseStore> Elector<S> {
                 self.wake = Some(self.env.clock.instant() + self.env.rng.jitter(wait, jitter_percent));
             }
             Action::Lead { term, valid_until } => {
-                let guard = LeaseGuard::new(term, self.env.clock.clone(), self.validity(valid_until));
+                let guard = LeaseGuard::new(
+                    term,
+                    self.env.clock.clone(),
+                    self.validity(valid_until),
+                    self.availability.subscribe(),
+                );
                 tracing::info!(%term, "leading");
                 self.shown.show(Leadership::Leading(guard));
             }

@@ -4,7 +4,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use maint_core::election::Term;
+use maint_core::election::{Availability, Term};
+use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
 
 use crate::runtime::{Clock, Instant};
@@ -19,6 +20,7 @@ struct Shared {
     clock: Clock,
     token: CancellationToken,
     validity: Mutex<Validity>,
+    availability: watch::Receiver<Availability>,
 }
 
 #[derive(Debug, Clone, Copy)]
@@ -63,9 +65,14 @@ impl NotLeading {
 }
 
 impl LeaseGuard {
-    pub(super) fn new(term: Term, clock: Clock, validity: Validity) -> Self {
+    pub(super) fn new(
+        term: Term,
+        clock: Clock,
+        validity: Validity,
+        availability: watch::Receiver<Availability>,
+    ) -> Self {
         let token = CancellationToken::new();
-        Self(Arc::new(Shared { term, clock, token, validity: Mutex::new(validity) }))
+        Self(Arc::new(Shared { term, clock, token, validity: Mutex::new(validity), availability }))
     }
 
     /// A guard of term 1 that is valid for so long.
@@ -73,7 +80,7 @@ impl LeaseGuard {
     pub(crate) fn of_test(clock: &Clock, lasts: Duration) -> Self {
         let wall = SignedDuration::try_from(lasts).unwrap_or_default();
         let validity = Validity { until: clock.instant() + lasts, wall_until: clock.now() + wall };
-        Self::new(Term(1), clock.clone(), validity)
+        Self::new(Term(1), clock.clone(), validity, watch::Sender::default().subscribe())
     }
 
     /// Asked right before each guarded call: does the tenure last longer than the call may take?
@@ -99,6 +106,12 @@ impl LeaseGuard {
     #[must_use]
     pub fn term(&self) -> Term {
         self.0.term
+    }
+
+    /// What this replica's Lease requests have shown of the API, also before this tenure.
+    #[must_use]
+    pub fn availability(&self) -> Availability {
+        *self.0.availability.borrow()
     }
 
     /// Cancelled at once when the tenure ends. Guarded tasks run under it or a child of it; cancelling a child ends

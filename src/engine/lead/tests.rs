@@ -378,7 +378,7 @@ async fn the_own_wall_clock_can_only_shorten_a_guard() {
     for (name, skew, wanted) in rows {
         let clock = env.clock.skewed(SignedDuration::from_secs(skew));
         let validity = Validity { until: env.clock.instant() + Duration::from_secs(20), wall_until: in_20 };
-        let guard = LeaseGuard::new(Term(1), clock, validity);
+        let guard = LeaseGuard::new(Term(1), clock, validity, tokio::sync::watch::Sender::default().subscribe());
         assert_eq!(guard.check(Duration::from_secs(10)).is_ok(), wanted, "{name}");
         assert!(guard.check(Duration::from_secs(20)).is_err(), "{name}: never longer");
     }

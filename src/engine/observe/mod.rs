@@ -18,7 +18,7 @@ use std::time::Duration;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::facts::{
-    EndpointSlice, Facts, KuredPod, Listed, Observation, PersistentVolume, Pod, Source, SourceSpec, Webhooks,
+    EndpointSlice, Facts, KuredPod, Listed, MirrorPod, Observation, PersistentVolume, Pod, Source, SourceSpec, Webhooks,
 };
 use maint_core::gates::follow_up;
 use maint_core::matrix::log_pod::{LogPod, Logs};
@@ -86,12 +86,23 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
 
     /// Reads the lists of which other facts tell how much is needed.
     async fn follow_up(&self, sources: &BTreeSet<SourceId>, facts: &mut Facts) {
-        (facts.persistent_volumes, facts.webhook_endpoints, facts.other_pods, facts.database_pods) = tokio::join!(
+        (
+            facts.persistent_volumes,
+            facts.webhook_endpoints,
+            facts.other_pods,
+            facts.database_pods,
+            facts.static_pods,
+            facts.control_plane_pods,
+            facts.workload_pods,
+        ) = tokio::join!(
             biased;
             self.as_needed(&PersistentVolume::SPEC, sources, facts),
             self.as_needed(&EndpointSlice::OF_WEBHOOKS, sources, facts),
             self.as_needed(&Pod::OTHERS, sources, facts),
             self.as_needed(&Pod::DATABASES, sources, facts),
+            self.as_needed(&MirrorPod::SPEC, sources, facts),
+            self.as_needed(&MirrorPod::CONTROL_PLANE, sources, facts),
+            self.as_needed(&Pod::WORKLOADS, sources, facts),
         );
     }
 

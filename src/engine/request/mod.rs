@@ -4,6 +4,7 @@
 //! express that. kured's lock belongs to the leader; that a person takes a holder out of it is a person's act, in a
 //! method that can do nothing else: it replaces one exact value by less.
 
+mod dry_run;
 mod events;
 
 use std::sync::Arc;

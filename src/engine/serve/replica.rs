@@ -25,6 +25,8 @@ use crate::runtime::Env;
 
 /// How long giving the Lease up may take at the end.
 const RESIGN_LIMIT: Duration = Duration::from_secs(10);
+/// How long a leader that lost the API tries to say so before it exits.
+const NOTIFY_LIMIT: Duration = Duration::from_secs(10);
 /// How often a follower looks whether a run on its own node is over.
 const LOOK_EVERY: Duration = Duration::from_secs(30);
 /// A leader that got the Lease back while it left it to others does not hand over again for so long, in seconds.
@@ -95,6 +97,7 @@ where
         let stopping = env.tasks.stopping();
         let mut leadership = candidacy.leadership();
         let mut abstaining = false;
+        let mut handed_over_in: Option<Term> = None;
         let mut look_at = env.clock.instant();
         loop {
             let now = leadership.borrow_and_update().clone();
@@ -102,15 +105,22 @@ where
             match now {
                 Leadership::Leading(guard) => {
                     tracing::info!(term = guard.term().0, identity = candidacy.identity(), "Leading");
-                    let seat = node.clone().map(|node| seat(node, abstaining, env.clock.now()));
+                    let got_it_back = handed_over_in.map(Term::next) == Some(guard.term());
+                    let seat = node.clone().map(|node| seat(node, got_it_back, env.clock.now()));
                     return Ok(match office.lead(&guard, seat).await {
                         Ended::HandOver => {
+                            handed_over_in = Some(guard.term());
                             abstaining = hand_over(&env, &candidacy).await;
                             continue;
                         }
                         Ended::Stopped => resign(&env, &candidacy).await,
                         Ended::Overtaken => ReplicaEnd::Overtaken,
-                        Ended::LeaseLost => why_lost(&mut leadership, &guard).await,
+                        Ended::LeaseLost => {
+                            let end = why_lost(&mut leadership, &guard).await;
+                            health.set_leadership(&leadership.borrow());
+                            office.notify_api_lost(&guard).await;
+                            end
+                        }
                     });
                 }
                 Leadership::Lost(lost) => return Ok(ReplicaEnd::Lost(lost)),
@@ -191,6 +201,14 @@ where
         ended
     }
 
+    /// The API may never come back, so a leader that lost it notifies before it exits.
+    async fn notify_api_lost(&self, guard: &LeaseGuard) {
+        let (Some(since), clock) = (guard.availability().failing_since, &self.env.clock) else { return };
+        if let Err(error) = clock.timeout(NOTIFY_LIMIT, self.courier.notify_api_lost(since, clock.now())).await {
+            tracing::warn!(%error, "could not notify every receiver of the API outage");
+        }
+    }
+
     /// Starts the tasks that write reports.
     fn report(&self, guard: &LeaseGuard, aside: &Aside) -> Vec<JoinHandle<Option<()>>> {
         let Some(reports) = self.reports.clone() else { return Vec::new() };
@@ -208,8 +226,8 @@ where
 }
 
 /// Our own seat. Who got the Lease back because nobody else took it tries again only after a while.
-fn seat(node: String, abstained: bool, now: Timestamp) -> OwnSeat {
-    let pause = SignedDuration::from_secs(if abstained { HAND_OVER_PAUSE } else { 0 });
+fn seat(node: String, got_it_back: bool, now: Timestamp) -> OwnSeat {
+    let pause = SignedDuration::from_secs(if got_it_back { HAND_OVER_PAUSE } else { 0 });
     OwnSeat { node, hand_over_from: now.checked_add(pause).unwrap_or(Timestamp::MAX) }
 }
 

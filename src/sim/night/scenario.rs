@@ -240,6 +240,7 @@ fn only_the_stubborn_is_left(stage: &Stage) -> bool {
     let movable = inner.store.all("", "pods").filter(|pod| {
         object::text(pod, "/spec/nodeName") == TARGET
             && object::text(pod, "/metadata/ownerReferences/0/kind") != "DaemonSet"
+            && object::namespace(pod) != crate::world::ACTION_NAMESPACE
     });
     movable.map(|pod| object::name(pod).to_owned()).eq(["stubborn-0".to_owned()])
 }

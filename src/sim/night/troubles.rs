@@ -210,10 +210,11 @@ pub(super) fn met(
     found
 }
 
-/// What ends the troubles that nobody else ends: the webhook is gone, the namespace's pods are deleted.
+/// What ends the troubles that nobody else ends: the webhook is gone, the namespace's objects are deleted.
 pub fn relent(inner: &mut Inner, now: Timestamp) {
     inner.store.webhooks.remove("drain.example.com");
     let Some(kind) = inner.store.kinds().find("", "v1", "pods").cloned() else { return };
+    inner.store.remove(&ObjectKey::new("apps", "statefulsets", "leaving", "leaving"));
     let key = ObjectKey::pod("leaving", "leaving-0");
     if inner.store.object(&key).is_some() {
         let context = crate::store::Context::new(now, "namespace-controller");

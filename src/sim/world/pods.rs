@@ -107,6 +107,10 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
         return vec![Write::Later(state.settings.start, Due::Start(key.clone(), uid.to_owned()))];
     }
     let mut new = pod.clone();
+    if key.namespace == ACTION_NAMESPACE && pod["metadata"]["labels"]["maint.dev/action"] == "preflight" {
+        object::map(&mut new, "status").insert("phase".to_owned(), json!("Succeeded"));
+        return vec![Write::Put(key.clone(), new)];
+    }
     for kind in ["Initialized", "PodReadyToStartContainers", "ContainersReady", "Ready"] {
         object::set_condition(&mut new, kind, "True", "", "", now);
     }

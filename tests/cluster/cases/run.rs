@@ -112,7 +112,7 @@ pub fn cordon_changes(log: &Log, node: &str) -> (usize, usize) {
 pub fn reboots(log: &Log) -> usize {
     let created =
         |entry: &&&Entry| entry.resource == "pods" && entry.verb == "create" && entry.namespace == ACTIONS_NAMESPACE;
-    log.writes().iter().filter(created).count()
+    log.writes().iter().filter(created).filter(|entry| !entry.name.ends_with("-preflight")).count()
 }
 
 /// The node as a run leaves it: schedulable, without owner, its boot proven.

@@ -123,6 +123,10 @@ async fn budget_backs_out(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(shop.is_empty(), "{shop:?}");
     let changes = (log.cordons(NODE).len(), log.uncordons(NODE).len(), reboots(&log));
     ensure!(changes == (1, 1, 0), "cordons, uncordons, action pods: {changes:?}");
-    ensure!(log.deletes("pods").is_empty(), "deleted around the budget: {:?}", log.deletes("pods"));
+    ensure!(
+        log.deletes("pods").iter().all(|entry| entry.name.ends_with("-preflight")),
+        "deleted around the budget: {:?}",
+        log.deletes("pods")
+    );
     maint.wait_told(&name, &["started", "backed-out"]).await
 }

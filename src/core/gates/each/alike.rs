@@ -8,7 +8,7 @@ use std::collections::BTreeSet;
 use super::super::reading::deletion_taint;
 use super::super::{
     GateInput, GateSpec, backups, control_plane, coredns_spread, etcd, kubelet_reachability, network_agent, nodes,
-    nodes_ready,
+    nodes_ready, static_pods,
 };
 use crate::api::names::ANNOTATION_HOLD;
 use crate::api::{Finding, GateId, SourceId};
@@ -34,7 +34,7 @@ pub(super) fn check_each(gate: &GateSpec, nobody: &GateInput<'_>, inputs: &[Gate
 /// A worker that counts like any other.
 fn is_plain(nobody: &GateInput<'_>, node: &Node) -> bool {
     let ignored = nobody.settings.limits.ignore_nodes.contains(&node.metadata.name);
-    !node.is_control_plane() && !etcd::is_member(node) && !ignored
+    !node.is_control_plane() && !etcd::is_marked(node) && !ignored
 }
 
 /// The plain workers for which a gate may answer otherwise; too many cost time only.
@@ -78,9 +78,14 @@ fn standing_out<'a>(gate: &GateSpec, nobody: &'a GateInput<'a>) -> Option<BTreeS
         }
         GateId::NetworkAgent => network_agent::standing_out(nobody),
         GateId::Backups => backups::standing_out(nobody),
+        GateId::StaticPods => static_pods::standing_out(nobody),
         GateId::ControlPlane => {
             let servers = facts.api_servers.known().map_or(&[][..], Vec::as_slice);
-            nodes_that(&|node| servers.iter().any(|server| control_plane::serves(server, node)))
+            let mut apart = nodes_that(&|node| servers.iter().any(|server| control_plane::serves(server, node)));
+            apart.extend(nobody.settings.control_plane.etcd_members.iter().map(String::as_str));
+            let pods = facts.control_plane_pods.good().filter_map(|pod| pod.0.as_deref());
+            apart.extend(pods.filter(|pod| pod.is_component("etcd")).filter_map(|pod| pod.node_name.as_deref()));
+            apart
         }
         GateId::KubeletReachability => kubelet_reachability::standing_out(nobody),
         _ => return None,

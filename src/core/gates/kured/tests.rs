@@ -562,6 +562,8 @@ fn a_healthy_kured_that_loses_a_part_is_never_a_surprise() {
         "status.containerStatuses",
         "spec.containers.0.name",
         "spec.containers.0.command.1",
+        // The run checks the sentinel, where it needs one.
+        "spec.containers.0.volumeMounts",
         // Without a command the image's own program runs, which is kured.
         "spec.containers.0.command deleted",
         "spec.containers.0.command nulled",

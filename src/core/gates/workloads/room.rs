@@ -3,7 +3,7 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::super::follow_up::{counts_room, needs_room};
+use super::super::follow_up::{is_small, needs_room};
 use super::super::{Draft, GateInput, nodes};
 use super::meanwhile::glance;
 use crate::api::{Evidence, Reason, SourceId};
@@ -36,7 +36,7 @@ pub(super) fn count<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving:
 
 /// The other nodes that take pods, with what nobody has requested of them.
 fn free<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<&'a str, (&'a Node, Resources)>> {
-    if !counts_room(input.facts, input.settings) {
+    if !is_small(input.facts, input.settings) {
         return None;
     }
     let mut free = BTreeMap::new();

@@ -5,11 +5,16 @@ use serde_json::json;
 use super::world::{Coming, Pods, Scene, UID, later};
 use crate::api::{SourceId, names};
 use crate::drain::{Answer, Answered, Eviction};
-use crate::plan::{Act, FINALIZER, LockChange};
+use crate::plan::{Act, FINALIZER, LockChange, Rejection};
 
 impl Scene {
     /// Does what the API would do.
     pub(super) fn perform(&mut self, act: &Act) -> Result<(), String> {
+        if let Some(pod) = act.created_pod().filter(|_| self.cluster.rejects_pods) {
+            let count = self.rejection.as_ref().map_or(0, |known| known.count) + 1;
+            self.rejection = Some(Rejection { pod: pod.to_owned(), message: "violates PodSecurity".to_owned(), count });
+            return Err("403".to_owned());
+        }
         match act {
             Act::AddFinalizer => {
                 let record = self.record.as_mut().ok_or("no record")?;
@@ -54,7 +59,15 @@ impl Scene {
             Act::CreateSentinelPod { name, path, wanted_on, .. } => {
                 self.create_sentinel_pod(name, path, wanted_on.as_deref());
             }
-            Act::DeleteSentinelPod { uid, .. } => {
+            Act::CreatePreflightPod { name, node, .. } => {
+                let pod = json!({
+                    "metadata": {"name": name, "namespace": "maint-actions", "uid": format!("uid-{name}"), "creationTimestamp": self.now},
+                    "spec": {"nodeName": node}, "status": self.cluster.preflight_status,
+                });
+                self.world.of(SourceId::ActionPods).push(pod.clone());
+                self.world.of(SourceId::TargetPods).push(pod);
+            }
+            Act::DeleteSentinelPod { uid, .. } | Act::DeletePreflightPod { uid, .. } => {
                 for source in [SourceId::ActionPods, SourceId::TargetPods] {
                     self.world.of(source).retain(|pod| pod["metadata"]["uid"] != json!(uid));
                 }
@@ -153,13 +166,13 @@ impl Scene {
     }
 
     fn create_action_pod(&mut self, name: &str, node: &str, boot_id: &str) {
-        if !self.world.of(SourceId::ActionPods).is_empty() {
+        if self.world.of(SourceId::ActionPods).iter().any(|pod| pod["metadata"]["name"] == name) {
             return;
         }
         let boot = self.find(node).map(|node| node["status"]["nodeInfo"]["bootID"].clone());
         self.pods_created.push(boot_id.to_owned());
         self.world.of(SourceId::ActionPods).push(json!({
-            "metadata": {"name": name, "namespace": "maint-actions", "uid": format!("uid-{name}")},
+            "metadata": {"name": name, "namespace": "maint-actions", "uid": format!("uid-{name}"), "creationTimestamp": self.now},
             "spec": {"nodeName": node}, "status": {"phase": "Running"},
         }));
         if boot == Some(json!(boot_id)) {

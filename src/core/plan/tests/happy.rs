@@ -30,7 +30,7 @@ pub(super) const ROWS: &[Row] = &[
     Row { name: "a person wants kured to reboot", spec: by_kured_by_hand, setup: quiet_kured, events: &[], end: "Succeeded Proven", acts: "add-finalizer cordon evict create-sentinel uncordon mark-proven delete-sentinel-pod remove-finalizer", node: "schedulable", messages: FINE, says: "worker2 is done" },
     Row { name: "action pod beside kured", spec: reboot, setup: with_kured, events: &[], end: "Succeeded Proven", acts: "add-finalizer take-kured-lock cordon evict create-action-pod uncordon mark-proven delete-action-pod release-kured-lock remove-finalizer", node: "schedulable", messages: FINE, says: "worker2 is done" },
     Row { name: "a new leader in every phase", spec: reboot, setup: healthy, events: &[
-        (crate::api::Phase::Cordoning, 1, new_leader), (crate::api::Phase::Draining, 0, new_leader),
+        (crate::api::Phase::Cordoning, 2, new_leader), (crate::api::Phase::Draining, 0, new_leader),
         (crate::api::Phase::Acting, 0, new_leader), (crate::api::Phase::Returning, 0, new_leader),
         (crate::api::Phase::Verifying, 0, new_leader), (crate::api::Phase::Settling, 0, new_leader),
     ], end: "Succeeded Proven", acts: "add-finalizer cordon evict cordon create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINE, says: "worker2 is done" },

@@ -99,9 +99,14 @@ impl Scene {
         *self.world.of(SourceId::DaemonSets) = vec![json!({
             "apiVersion": "apps/v1", "kind": "DaemonSet",
             "metadata": {"name": "kured", "namespace": "kube-system", "generation": 1, "annotations": {}},
-            "spec": {"template": {"metadata": {}, "spec": {"containers": [
-                {"name": "kured", "image": "ghcr.io/kubereboot/kured:1.23.0", "command": ["/usr/bin/kured"], "args": [period]},
-            ]}}},
+            "spec": {"template": {"metadata": {}, "spec": {
+                "containers": [{
+                    "name": "kured", "image": "ghcr.io/kubereboot/kured:1.23.0", "args": [period],
+                    "command": ["/usr/bin/kured", "--reboot-sentinel=/sentinel/reboot-required"],
+                    "volumeMounts": [{"name": "sentinel", "mountPath": "/sentinel"}],
+                }],
+                "volumes": [{"name": "sentinel", "hostPath": {"path": "/var/run"}}],
+            }}},
             "status": {"observedGeneration": 1, "desiredNumberScheduled": 3, "updatedNumberScheduled": 3, "numberReady": 3},
         })];
         self.world.of(SourceId::TargetPods).push(json!({

@@ -43,7 +43,7 @@ pub(super) struct Play {
 #[expect(clippy::unnecessary_wraps, reason = "it is put into optional fields only")]
 pub(super) fn word(accept: bool) -> Option<Word> {
     // A clock that is hours behind: words count all the same.
-    Some(Word { by: "anna".into(), at: "2026-11-29T20:00:00Z".into(), accept, failed: false })
+    Some(Word { by: "anna".into(), at: "2026-11-29T20:00:00Z".into(), accept, ..Word::default() })
 }
 
 pub(super) fn spec(scope: &str, action: &str) -> MaintenanceSpec {
@@ -98,9 +98,10 @@ impl Play {
         outbox.iter().map(|entry| format!("{}:{}", entry.kind, entry.severity)).collect::<Vec<_>>().join(" ")
     }
 
-    /// The acts that were done, evictions and repeated ones once.
+    /// The acts that were done, evictions and repeated ones once. The preflight pod has tests of its own.
     pub(super) fn act_line(&self) -> String {
-        let mut line: Vec<&str> = self.acts.iter().map(String::as_str).collect();
+        let mut line: Vec<&str> =
+            self.acts.iter().map(String::as_str).filter(|act| !act.ends_with("-preflight")).collect();
         line.dedup();
         line.join(" ")
     }
@@ -130,6 +131,8 @@ impl Play {
             seat: self.scene.seat.as_ref(),
             watched: false,
             dns: dns.as_ref(),
+            outage: self.scene.outage,
+            rejection: self.scene.rejection.as_ref(),
             now: self.scene.now,
         };
         let decided = step(&input);

@@ -10,10 +10,11 @@ use crate::api::record::{Maintenance, MaintenanceSpec};
 use crate::api::{SourceId, names};
 use crate::config::Settings;
 use crate::drain::Answers;
+use crate::election::Outage;
 use crate::facts::{Facts, FailureKind, Fill, Listed, Observation, Source, SourceSpec};
 use crate::gates::testing::{self, World, api_servers, controller_manager_lease, green_matrix, node_lease};
 use crate::matrix::{CellVerdict, Readiness};
-use crate::plan::OwnSeat;
+use crate::plan::{OwnSeat, Rejection};
 
 pub(super) const TARGET: &str = "worker2";
 pub(super) const UID: &str = "uid-record";
@@ -29,6 +30,7 @@ pub(super) enum Pods {
 
 /// What the cluster is like.
 #[derive(Debug, Clone)]
+#[expect(clippy::struct_excessive_bools, reason = "independent faults")]
 pub(super) struct Cluster {
     pub pods: Pods,
     /// Seconds from the act to the node's going down; none: it never does.
@@ -37,6 +39,10 @@ pub(super) struct Cluster {
     pub away_for: Option<i64>,
     /// The action reports failure.
     pub action_fails: bool,
+    /// The status of an action pod that fails.
+    pub failed_status: Value,
+    pub preflight_status: Value,
+    pub rejects_pods: bool,
     pub unreadable: BTreeSet<SourceId>,
     /// A pair of the matrix that is red.
     pub broken_pair: bool,
@@ -52,6 +58,9 @@ impl Default for Cluster {
             reboots_after: Some(4),
             away_for: Some(20),
             action_fails: false,
+            failed_status: json!({"phase": "Failed"}),
+            preflight_status: json!({"phase": "Succeeded"}),
+            rejects_pods: false,
             unreadable: BTreeSet::new(),
             broken_pair: false,
             writes_fail: false,
@@ -90,6 +99,8 @@ pub(super) struct Scene {
     pub others: Vec<Value>,
     /// Where our own pod runs, where that is known.
     pub seat: Option<OwnSeat>,
+    pub outage: Option<Outage>,
+    pub rejection: Option<Rejection>,
     version: u64,
     boots: u64,
 }
@@ -150,6 +161,8 @@ impl Scene {
             answers: Answers::default(),
             others: Vec::new(),
             seat: None,
+            outage: None,
+            rejection: None,
             version: 1,
             boots: 0,
         }
@@ -174,6 +187,7 @@ impl Scene {
         facts.action_pods = pods(SourceId::ActionPods);
         facts.unscheduled_pods = pods(SourceId::UnscheduledPods);
         facts.own_pods = pods(SourceId::OwnPods);
+        facts.workload_pods = pods(SourceId::WorkloadPods);
         facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready, Readiness::Ready]);
         if let Observation::Known { at, .. } = &mut facts.api_servers {
             *at = self.now;
@@ -244,9 +258,10 @@ impl Scene {
     }
 
     fn end_action_pod(&mut self) {
-        let phase = if self.cluster.action_fails { "Failed" } else { "Succeeded" };
-        for pod in self.world.of(SourceId::ActionPods) {
-            pod["status"]["phase"] = json!(phase);
+        let status =
+            if self.cluster.action_fails { self.cluster.failed_status.clone() } else { json!({"phase": "Succeeded"}) };
+        for pod in self.world.of(SourceId::ActionPods).iter_mut().filter(|pod| pod["status"]["phase"] == "Running") {
+            pod["status"] = status.clone();
         }
     }
 

@@ -10,7 +10,7 @@ use serde_json::json;
 use super::*;
 use crate::faults::Fault;
 use crate::night::Person;
-use crate::store::http::Inner;
+use crate::store::http::{Cut, Inner};
 use crate::store::proxy::Cell;
 use crate::world::fixture::LONGHORN_NAMESPACE;
 use crate::world::{LEARNER_ANNOTATION, START_ANNOTATION, World};
@@ -248,4 +248,24 @@ fn a_leader_that_dies_at_any_write_is_continued() {
             assert!(met.contains(write), "no leader died at {write}: {met:?}");
         }
     }
+}
+
+#[test]
+fn an_api_outage_during_a_run_is_notified_while_it_lasts_and_is_in_the_result() {
+    let round = night(Shell::Typed, async |stage| {
+        Person::new(stage, "person").asks("reboot", "pod", false).await;
+        while stage.phase() != "Verifying" {
+            sleep(LOOK).await;
+        }
+        (0..3).for_each(|server| stage.cluster.cut(server, Cut::Refuse));
+        sleep(MINUTE).await;
+        assert_eq!(stage.mail.kinds(), ["post-check", "started", "incident"]);
+        (0..3).for_each(|server| stage.cluster.cut(server, Cut::No));
+        stage.until(|_| false).await;
+        sleep(3 * MINUTE).await;
+        let status = stage.record().and_then(|record| record.status).expect("a status");
+        assert_eq!(status.incidents.iter().map(|incident| incident.kind.as_str()).collect::<Vec<_>>(), ["APIOutage"]);
+    });
+    let (_, result) = round.history.mail.iter().find(|(id, _)| id.ends_with("/finished")).expect("a result");
+    assert!(result.contains("warning: the Kubernetes API was unreachable for"), "{result}");
 }

@@ -42,6 +42,14 @@ fn every_scenario_ends_as_it_must() {
     }
 }
 
+/// The request comes before the first election, so the replica on the target already abstains when it takes the Lease.
+#[test]
+fn a_first_leader_on_the_target_hands_over_at_once() {
+    let scenario = Scenario::named("leader-on-target").expect("a scenario");
+    let night = night_in(Shell::Typed, scenario, &Plan { seed: 1, ..Plan::default() });
+    assert!(night.seconds < 600, "{} s\n{}", night.seconds, story(&night));
+}
+
 #[test]
 fn unattended_nights_keep_to_their_window() {
     let turns = |night: &Night, phase: &str| {

@@ -102,7 +102,7 @@ fn handle(shared: &Arc<Shared>, pod: Value, restarted: bool, known: &mut Known, 
 
 async fn start(shared: &Shared, pod: Value, restarted: bool) {
     let uid = text(&pod["metadata"]["uid"]);
-    if shared.has_acted(uid) {
+    if shared.has_acted(uid) || pod["metadata"]["labels"]["maint.dev/action"] == "preflight" {
         return succeed(shared, &pod).await;
     }
     let running = text(&pod["status"]["phase"]) == "Running";

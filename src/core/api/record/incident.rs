@@ -1,0 +1,32 @@
+//! What failed in the rest of the cluster during a run.
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+crate::api::names! {
+    /// What failed.
+    IncidentKind, "incident kind", {
+        /// No API server answered maint.
+        ApiOutage = "APIOutage",
+        /// No replica renewed the Lease: the API or maint itself was down.
+        NoLeader = "NoLeader",
+        /// Another node stopped being Ready.
+        NodeNotReady = "NodeNotReady",
+    }
+}
+
+/// A failure during a run.
+#[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "camelCase", default)]
+pub struct Incident {
+    /// APIOutage, NoLeader or NodeNotReady.
+    pub kind: String,
+    /// The node that failed, for NodeNotReady.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub node: String,
+    /// When maint first observed it, RFC 3339 UTC.
+    pub started_at: String,
+    /// When maint observed its end.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub ended_at: Option<String>,
+}

@@ -1,0 +1,93 @@
+//! Outages of the API, as a replica observes them through its Lease requests.
+//!
+//! Every replica sends one every few seconds and tries the next API server after a failure. So a standby that takes
+//! over knows about the outage that ended the old leader. This is only reported; no election depends on it.
+
+use jiff::{SignedDuration, Timestamp};
+
+use super::{Answer, Limits};
+use crate::api::record::IncidentKind;
+
+/// Anything shorter can be a failover: a rebooting API server hangs two requests, at the Service and at its own address.
+const SHORTEST_OUTAGE: SignedDuration = SignedDuration::from_secs(15);
+
+/// A period in which maint could not observe the cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub struct Outage {
+    /// What is known about the cause.
+    pub kind: IncidentKind,
+    /// The start.
+    pub from: Timestamp,
+    /// The end.
+    pub until: Timestamp,
+}
+
+/// What one replica has observed.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
+pub struct Availability {
+    /// The first failure since the last answer.
+    pub failing_since: Option<Timestamp>,
+    /// The latest outage that has ended.
+    pub outage: Option<Outage>,
+    /// When the holder last renewed the Lease, by its own clock.
+    renewed: Option<Timestamp>,
+}
+
+impl Availability {
+    /// Takes in the result of a Lease request.
+    pub fn observe(&mut self, answer: &Answer, limits: &Limits, now: Timestamp) {
+        if matches!(answer, Answer::Failed(_)) {
+            self.failing_since.get_or_insert(now);
+            return;
+        }
+        if let Some(from) = self.failing_since.take().filter(|from| now.duration_since(*from) >= SHORTEST_OUTAGE) {
+            self.outage = Some(Outage { kind: IncidentKind::ApiOutage, from, until: now });
+        }
+        let Answer::Seen(seen) = answer else { return };
+        let renewed = seen.record.renewed.filter(|_| !seen.record.holder.is_empty());
+        // A replica that started after an outage sees only that the takeover took longer than one after a crash.
+        if let (Some(from), Some(until)) = (std::mem::replace(&mut self.renewed, renewed), renewed)
+            && from.checked_add(limits.lease + limits.renew_deadline).is_ok_and(|latest| until > latest)
+            && self.outage.is_none_or(|known| known.until <= from)
+        {
+            self.outage = Some(Outage { kind: IncidentKind::NoLeader, from, until });
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::config::Election;
+    use crate::election::{LeaseRecord, Seen};
+
+    #[test]
+    fn outages_are_told_from_failovers_and_takeovers() {
+        use IncidentKind::{ApiOutage, NoLeader};
+        // Each request: its second, and the Lease's renewal unless it failed.
+        let rows: [(&str, &[(i64, Option<i64>)], Option<(IncidentKind, i64, i64)>); 5] = [
+            ("a failover", &[(0, Some(0)), (9, None), (18, None), (22, Some(22))], None),
+            ("a takeover after a crash", &[(0, Some(0)), (36, Some(36))], None),
+            ("separate failures", &[(0, None), (4, Some(4)), (30, None), (34, Some(34))], None),
+            (
+                "a standby",
+                &[(0, Some(0)), (9, None), (60, None), (70, Some(0)), (75, Some(75))],
+                Some((ApiOutage, 9, 70)),
+            ),
+            ("a restarted replica", &[(70, Some(0)), (100, Some(100))], Some((NoLeader, 0, 100))),
+        ];
+        let at = |second| Timestamp::from_second(second).unwrap();
+        let limits = Limits::try_from(&Election::default()).unwrap();
+        for (row, requests, expected) in rows {
+            let mut availability = Availability::default();
+            for (second, renewed) in requests {
+                let record = LeaseRecord { holder: "a".into(), renewed: renewed.map(at), ..LeaseRecord::default() };
+                let answer = renewed
+                    .map_or(Answer::Failed("timeout".into()), |_| Answer::Seen(Seen { record, ..Seen::default() }));
+                availability.observe(&answer, &limits, at(*second));
+            }
+            let expected = expected.map(|(kind, from, until)| Outage { kind, from: at(from), until: at(until) });
+            assert_eq!(availability.outage, expected, "{row}");
+        }
+    }
+}

@@ -1,0 +1,32 @@
+//! Mirror pods, by which kubelets show their static pods in the API.
+
+use super::source::{Namespaces, Source, SourceSpec};
+use super::{Fields, Malformed, OwnerReference, Pod};
+use crate::api::SourceId;
+
+/// An entry of a pod list: the pod if it mirrors a static pod. The API cannot select these, so other pods are dropped here.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct MirrorPod(pub Option<Box<Pod>>);
+
+impl MirrorPod {
+    /// The namespace and label that kubeadm, RKE2 and Talos give the static pods of the control plane.
+    pub const CONTROL_PLANE_SELECTION: (&'static str, &'static str) = ("kube-system", "tier=control-plane");
+    /// The row of those pods; [`crate::gates::follow_up`] narrows it.
+    pub const CONTROL_PLANE: SourceSpec = SourceSpec { id: SourceId::ControlPlanePods, ..Self::SPEC };
+}
+
+impl Source for MirrorPod {
+    const SPEC: SourceSpec =
+        SourceSpec { id: SourceId::StaticPods, namespaces: Namespaces::All, label_selector: None, ..Pod::SPEC };
+
+    fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let metadata = root.object("metadata")?;
+        let is_owned_by_node =
+            OwnerReference::list(&metadata)?.iter().any(|owner| owner.controller && owner.kind == "Node");
+        if !is_owned_by_node && !metadata.string_map("annotations")?.contains_key(Pod::MIRROR_ANNOTATION) {
+            return Ok(Self(None));
+        }
+        root.object("spec")?.str("nodeName")?;
+        Ok(Self(Some(Box::new(Pod::decode(root)?))))
+    }
+}

@@ -1,0 +1,85 @@
+//! What the kubelet reports about a pod that does not run, or that has failed before.
+
+use std::fmt;
+
+use jiff::Timestamp;
+
+use crate::facts::{Fields, Malformed};
+
+/// Waiting reasons of a container that is starting normally.
+const STARTING: &[&str] = &["", "ContainerCreating", "PodInitializing"];
+
+/// The causes in a pod's status.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Diagnosis {
+    /// Why the kubelet rejected or ended the pod, such as `DeadlineExceeded`.
+    pub ended: Option<Cause>,
+    /// Why a container cannot start, such as `ImagePullBackOff`.
+    pub waiting: Option<Cause>,
+    /// The latest exit of a container with a code other than 0.
+    pub exit: Option<Exit>,
+}
+
+/// A reason with its message.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Cause {
+    /// `reason`
+    pub reason: String,
+    /// `message`
+    pub message: String,
+}
+
+/// A container's `terminated` state.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Exit {
+    /// `exitCode`
+    pub code: i64,
+    /// The reason and the termination message.
+    pub cause: Cause,
+    /// `finishedAt`
+    pub at: Option<Timestamp>,
+}
+
+impl Diagnosis {
+    /// Reads a pod's `status`. Most pods have nothing to report.
+    pub(super) fn of(status: &Fields<'_>) -> Result<Option<Box<Self>>, Malformed> {
+        let mut found =
+            Self { ended: Some(Cause::of(status)?).filter(|cause| !cause.reason.is_empty()), ..Self::default() };
+        for container in status.objects("initContainerStatuses")?.iter().chain(&status.objects("containerStatuses")?) {
+            for state in container.optional_object("state")?.iter().chain(&container.optional_object("lastState")?) {
+                found.add(state)?;
+            }
+        }
+        Ok((found != Self::default()).then(|| Box::new(found)))
+    }
+
+    fn add(&mut self, state: &Fields<'_>) -> Result<(), Malformed> {
+        if let Some(waiting) = state.optional_object("waiting")?.filter(|_| self.waiting.is_none()) {
+            self.waiting = Some(Cause::of(&waiting)?).filter(|cause| !STARTING.contains(&cause.reason.as_str()));
+        }
+        if let Some(terminated) = state.optional_object("terminated")? {
+            let (code, at) =
+                (terminated.optional_i64("exitCode")?.unwrap_or(0), terminated.optional_time("finishedAt")?);
+            if code != 0 && self.exit.as_ref().is_none_or(|known| at > known.at) {
+                self.exit = Some(Exit { code, cause: Cause::of(&terminated)?, at });
+            }
+        }
+        Ok(())
+    }
+}
+
+impl Cause {
+    fn of(fields: &Fields<'_>) -> Result<Self, Malformed> {
+        let text = |key| Ok(fields.optional_str(key)?.unwrap_or_default().to_owned());
+        Ok(Self { reason: text("reason")?, message: text("message")? })
+    }
+}
+
+impl fmt::Display for Cause {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match crate::text::excerpt(&self.message).as_str() {
+            "" => f.write_str(&self.reason),
+            message => write!(f, "{} ({message})", self.reason),
+        }
+    }
+}

@@ -1,0 +1,102 @@
+//! Finds the nodes that run an etcd member, from whatever the cluster shows.
+
+use super::CONDITION;
+use crate::api::{Evidence, Reason, SourceId};
+use crate::facts::{Distribution, Node, Pod};
+use crate::gates::listing::Listing;
+use crate::gates::reading::{mirror_pods, node_exists};
+use crate::gates::{Draft, GateInput, control_plane};
+
+/// An etcd member.
+#[derive(Clone, Copy)]
+pub(super) struct Member<'a> {
+    pub node: &'a Node,
+    pub signal: Signal<'a>,
+}
+
+/// What shows a member's health, in addition to its node's.
+#[derive(Clone, Copy)]
+pub(super) enum Signal<'a> {
+    /// The node condition of k3s and RKE2.
+    Condition,
+    /// kubeadm's static pod; none if it is missing.
+    StaticPod(Option<&'a Pod>),
+    /// Nothing: etcd is a system service. On Talos each API server uses only its local member, so `/readyz` covers it.
+    NodeOnly,
+}
+
+/// The members. None, with an unknown in the draft, if some of them may be missing.
+pub(super) fn find<'a>(
+    draft: &mut Draft<'a>,
+    input: &'a GateInput<'a>,
+    nodes: &Listing<'a, Node>,
+) -> Option<Vec<Member<'a>>> {
+    let declared = &input.settings.control_plane.etcd_members;
+    if let Some(name) = declared.iter().find(|name| !node_exists(input, name)) {
+        let message = format!("[control_plane] etcd_members names {name}, which is not a node of this cluster");
+        let evidence = Evidence::new("the configuration", "control_plane.etcd_members", name, "names of nodes");
+        draft.unknown(Reason::EtcdMembersUnknown, message, evidence);
+        return None;
+    }
+    let mut pods = Vec::new();
+    if !nodes.items.iter().any(|node| has_voter_condition(node)) {
+        pods = mirror_pods(draft, SourceId::ControlPlanePods, &input.facts.control_plane_pods)
+            .filter(|pods| pods.complete)?
+            .items;
+        pods.retain(|pod| pod.is_component("etcd"));
+    }
+    let pod_on = |node: &Node| pods.iter().copied().find(|pod| pod.node_name.as_ref() == Some(&node.metadata.name));
+    // A member whose manifest was lost has no pod, and still counts towards the quorum.
+    let is_stacked = nodes.items.iter().any(|node| node.is_control_plane() && pod_on(node).is_some());
+    let signal = |node: &Node| match pod_on(node) {
+        _ if has_voter_condition(node) => Some(Signal::Condition),
+        Some(pod) => Some(Signal::StaticPod(Some(pod))),
+        None if !declared.is_empty() => declared.contains(&node.metadata.name).then_some(if pods.is_empty() {
+            Signal::NodeOnly
+        } else {
+            Signal::StaticPod(None)
+        }),
+        None if node.is_control_plane() && is_stacked => Some(Signal::StaticPod(None)),
+        None if node.is_control_plane() && node.distribution == Distribution::Talos => Some(Signal::NodeOnly),
+        None => node.is_etcd().then_some(Signal::Condition),
+    };
+    Some(nodes.items.iter().filter_map(|node| Some(Member { node, signal: signal(node)? })).collect())
+}
+
+/// Explains a cluster without members, and warns if its nodes may run etcd all the same. None for a managed control plane.
+pub(super) fn explain_absence(
+    draft: &mut Draft<'_>,
+    input: &GateInput<'_>,
+    nodes: &Listing<'_, Node>,
+) -> Option<String> {
+    let servers = input.facts.api_servers.known().map_or(&[][..], Vec::as_slice);
+    let is_server =
+        |node: &&Node| node.is_control_plane() || servers.iter().any(|server| control_plane::serves(server, node));
+    match nodes.items.iter().copied().filter(is_server).collect::<Vec<_>>().as_slice() {
+        [] => None,
+        _ if input.settings.control_plane.external_datastore => Some("the datastore is declared external".to_owned()),
+        [only] if only.distribution == Distribution::K3s => {
+            Some("a single k3s server without etcd has no quorum to lose".to_owned())
+        }
+        _ => {
+            let message = "etcd quorum was not checked, because no member was found: set etcd_members or external_datastore \
+                           under [control_plane]";
+            draft.warn(
+                Reason::EtcdMembersUnknown,
+                message,
+                Evidence::new("etcd", "members", "not found", "found or declared"),
+            );
+            Some(String::new())
+        }
+    }
+}
+
+/// Whether k3s or RKE2 reports on the node's member.
+pub(in crate::gates) fn has_voter_condition(node: &Node) -> bool {
+    node.condition(CONDITION).is_some()
+}
+
+/// Whether the Node object itself marks a member, by label or by condition.
+pub(in crate::gates) fn is_marked(node: &Node) -> bool {
+    node.is_etcd() || has_voter_condition(node)
+}

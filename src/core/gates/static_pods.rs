@@ -1,0 +1,137 @@
+//! Gate `static-pods`: the static pods of the nodes are Ready.
+//!
+//! # Checks
+//! - Start and handover: every static pod of another node is Ready. The target's own only warn: the reboot may fix them.
+//! - Verify: the target's static pods are Ready, and none that was Ready at the start is missing.
+//! - Settle and the post-check: all of them. One that was failing at the start of the run only warns.
+//! - A component that one control-plane node runs as a static pod is expected on each. The kubelet shows no pod at all
+//!   for a manifest that it cannot parse.
+//!
+//! # Why
+//! A node is Ready while its scheduler or controller manager crashes. Leader election hides that until the last working
+//! instance is rebooted.
+//!
+//! # Source of truth
+//! Mirror pods. Other nodes that are not Ready, ignored or under maintenance are left to `nodes-ready` and `exclusive`.
+//!
+//! # When unknown
+//! The nodes or the pods could not be read.
+//!
+//! # Runbook
+//! `runbooks/StaticPodNotReady.md`
+
+#[cfg(test)]
+pub(super) mod tests;
+
+use std::collections::BTreeSet;
+
+use super::listing::{Listing, built_in};
+use super::reading::{mirror_pods, was_failing};
+use super::{Draft, GateInput, GateSpec, nodes};
+use crate::api::names::ANNOTATION_OWNER;
+use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
+use crate::facts::{Listed, Node, Pod};
+
+/// The row of this gate.
+pub(super) const GATE: GateSpec = GateSpec {
+    id: GateId::StaticPods,
+    moments: &[Moment::Start, Moment::Handover, Moment::Verify, Moment::Settle],
+    reads: &[SourceId::Nodes, SourceId::StaticPods, SourceId::TargetPods],
+    reasons: &[Reason::StaticPodNotReady],
+    default_policy: Policy::Require,
+    doc: "static pods, such as the scheduler and the controller manager, are Ready",
+    check,
+};
+
+const COMPONENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
+
+fn check(input: &GateInput<'_>) -> Finding {
+    let mut draft = Draft::new(GateId::StaticPods, input);
+    let nodes = built_in(&mut draft, SourceId::Nodes, &input.facts.nodes);
+    let (Some(nodes), Some(mut pods)) = (nodes, read(&mut draft, input)) else { return draft.finish("") };
+    let (skipped, checked): (Vec<&Node>, Vec<&Node>) = nodes.items.iter().partition(|node| is_skipped(input, node));
+    if pods.complete {
+        report_missing(&mut draft, input, &checked, &pods.items);
+    }
+    let skipped: BTreeSet<&str> = skipped.iter().map(|node| node.metadata.name.as_str()).collect();
+    pods.items.retain(|pod| !skipped.contains(node_of(pod)) && !is_completed(pod));
+    for pod in pods.items.iter().filter(|pod| !pod.is_ready()) {
+        let problem = format!("is not Ready: {}", pod.why_not_ready());
+        report(&mut draft, input, node_of(pod), &pod.metadata.full_name(), &problem);
+    }
+    match pods.items.len() {
+        0 => draft.not_applicable(Reason::NotInstalled, "no static pods were found"),
+        1 => draft.finish("1 static pod is Ready"),
+        count => draft.finish(format!("{count} static pods are Ready")),
+    }
+}
+
+fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Pod>> {
+    if input.moment != Moment::Verify {
+        return mirror_pods(draft, SourceId::StaticPods, &input.facts.static_pods);
+    }
+    let mut pods = built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?;
+    pods.items.retain(|pod| pod.mirror && node_of(pod) == input.target);
+    Some(pods)
+}
+
+fn node_of(pod: &Pod) -> &str {
+    pod.node_name.as_deref().unwrap_or_default()
+}
+
+fn is_completed(pod: &Pod) -> bool {
+    pod.phase == "Succeeded" && !pod.restarts_always
+}
+
+fn is_skipped(input: &GateInput<'_>, node: &Node) -> bool {
+    let is_under_maintenance = node.unschedulable && node.metadata.annotations.contains_key(ANNOTATION_OWNER);
+    node.metadata.name != input.target
+        && (is_under_maintenance || nodes::is_away(node) || nodes::is_ignored(input.settings, node))
+}
+
+fn report_missing(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: &[&Node], pods: &[&Pod]) {
+    if input.moment == Moment::Verify {
+        let expected = input.run.iter().flat_map(|run| &run.static_pods);
+        for name in expected.filter(|name| pods.iter().all(|pod| pod.metadata.full_name() != **name)) {
+            report(draft, input, input.target, name, "is missing: it was Ready before the run");
+        }
+        return;
+    }
+    for component in COMPONENTS {
+        let hosts: BTreeSet<&str> =
+            pods.iter().filter(|pod| pod.is_component(component)).map(|pod| node_of(pod)).collect();
+        let expected = nodes.iter().filter(|node| node.is_control_plane()).map(|node| node.metadata.name.as_str());
+        for node in expected.filter(|node| !hosts.is_empty() && !hosts.contains(node)) {
+            let name = format!("kube-system/{component}-{node}");
+            report(draft, input, node, &name, "is missing: other control-plane nodes run this component");
+        }
+    }
+}
+
+fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, node: &str, pod: &str, problem: &str) {
+    let message = format!("static pod {pod} {problem}");
+    let evidence = Evidence::new(format!("Pod {pod}"), "status.conditions[Ready]", "not True", "True");
+    let excuse = match input.moment {
+        Moment::Verify | Moment::Settle => {
+            was_failing(input, GateId::StaticPods, &evidence).then_some("it was failing before the run")
+        }
+        _ => (node == input.target).then_some("it runs on the node to be maintained"),
+    };
+    match excuse {
+        Some(excuse) => draft.warn(Reason::StaticPodNotReady, format!("{message}; {excuse}"), evidence),
+        None => draft.block(Reason::StaticPodNotReady, message, evidence),
+    }
+}
+
+/// The workers whose finding may differ from that of the others.
+pub(super) fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+    let failing = input.facts.static_pods.good().filter_map(|pod| pod.0.as_deref()).filter(|pod| !pod.is_ready());
+    let skipped = input.facts.nodes.good().filter(|node| is_skipped(input, node));
+    failing.map(node_of).chain(skipped.map(|node| node.metadata.name.as_str())).collect()
+}
+
+/// `namespace/name` of the node's Ready static pods, for the record.
+pub(crate) fn ready_static_pods(pods: &Listed<Pod>, node: &str) -> Vec<String> {
+    let ready = pods.good().filter(|pod| pod.mirror && pod.is_ready() && node_of(pod) == node);
+    ready.map(|pod| pod.metadata.full_name()).collect()
+}

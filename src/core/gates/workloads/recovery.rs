@@ -1,0 +1,145 @@
+//! The workloads that a run disrupts must get their Ready pods back.
+//!
+//! Pods are counted directly. That works for any controller, and a controller's status is stale while the controller
+//! manager is down. The ReplicaSets of one Deployment count together, so a rollout during the run changes nothing.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::BTreeMap;
+
+use crate::api::record::WorkloadRecord;
+use crate::api::{Evidence, GateId, Reason, SourceId};
+use crate::facts::{Metadata, Pod, ReplicaSet};
+use crate::gates::listing::built_in;
+use crate::gates::{Draft, GateInput};
+use crate::text::excerpt;
+
+/// What a run reads to record its workloads and to check them. The records name the namespaces to list.
+pub(crate) const READS: [SourceId; 4] =
+    [SourceId::WorkloadPods, SourceId::ReplicaSets, SourceId::StatefulSets, SourceId::Maintenances];
+
+/// Kinds that do not exist, or want no pod, if no ReplicaSet or StatefulSet asks for one.
+const SCALED_KINDS: [&str; 3] = ["Deployment", "ReplicaSet", "StatefulSet"];
+
+/// Namespace, kind and name of a controller.
+type Key<'a> = (&'a str, &'a str, &'a str);
+
+/// A workload as it is now.
+#[derive(Default)]
+struct Workload<'a> {
+    pods: Vec<&'a Pod>,
+    /// None for a controller that maint does not read.
+    desired: Option<i64>,
+    create_failure: Option<&'a str>,
+}
+
+impl Workload<'_> {
+    fn count(&self, counts: impl Fn(&Pod) -> bool) -> i64 {
+        self.pods.iter().map(|pod| i64::from(counts(pod))).sum()
+    }
+
+    fn why_short(&self) -> String {
+        let failing = self.pods.iter().filter(|pod| !pod.is_ready());
+        match (self.create_failure, failing.min_by_key(|pod| (pod.is_finished(), pod.is_ending()))) {
+            (Some(message), _) => format!("its pods cannot be created ({})", excerpt(message)),
+            (None, Some(pod)) => format!("pod {}: {}", pod.metadata.name, pod.why_not_ready()),
+            (None, None) => "its controller has created no replacement".to_owned(),
+        }
+    }
+}
+
+/// Whether a controller is expected to keep a pod like this one running. DaemonSet pods have a check of their own.
+pub(in crate::gates) fn is_replaced(pod: &Pod) -> bool {
+    match pod.controller.as_ref().map(|owner| owner.kind.as_str()) {
+        None | Some("DaemonSet" | "Node") => false,
+        Some(kind) => SCALED_KINDS.contains(&kind) || pod.restarts_always,
+    }
+}
+
+fn key_of(set: &ReplicaSet) -> Key<'_> {
+    match &set.controller {
+        Some(owner) => (&set.metadata.namespace, &owner.kind, &owner.name),
+        None => (&set.metadata.namespace, "ReplicaSet", &set.metadata.name),
+    }
+}
+
+/// A controller that is being deleted creates no pods.
+const fn desired(controller: &Metadata, replicas: i64) -> i64 {
+    if controller.deletion_timestamp.is_some() { 0 } else { replicas }
+}
+
+/// All workloads. None, with an unknown in the draft, if a list is incomplete.
+fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<Key<'a>, Workload<'a>>> {
+    let facts = input.facts;
+    let pods = built_in(draft, SourceId::WorkloadPods, &facts.workload_pods).filter(|list| list.complete)?;
+    let replica_sets = built_in(draft, SourceId::ReplicaSets, &facts.replica_sets).filter(|list| list.complete)?;
+    let stateful_sets = built_in(draft, SourceId::StatefulSets, &facts.stateful_sets).filter(|list| list.complete)?;
+    let mut workloads: BTreeMap<Key<'a>, Workload<'a>> = BTreeMap::new();
+    let mut owners: BTreeMap<Key<'a>, Key<'a>> = BTreeMap::new();
+    for set in replica_sets.items {
+        owners.insert((&set.metadata.namespace, "ReplicaSet", &set.metadata.name), key_of(set));
+        let workload = workloads.entry(key_of(set)).or_default();
+        workload.desired = Some(workload.desired.unwrap_or(0).saturating_add(desired(&set.metadata, set.replicas)));
+        workload.create_failure = workload.create_failure.or(set.failure.as_deref());
+    }
+    for set in stateful_sets.items {
+        workloads.entry((&set.metadata.namespace, "StatefulSet", &set.metadata.name)).or_default().desired =
+            Some(desired(&set.metadata, set.replicas));
+    }
+    for pod in pods.items {
+        if let Some(owner) = pod.controller.as_ref().filter(|_| is_replaced(pod)) {
+            let key: Key<'a> = (&pod.metadata.namespace, &owner.kind, &owner.name);
+            workloads.entry(owners.get(&key).copied().unwrap_or(key)).or_default().pods.push(pod);
+        }
+    }
+    Some(workloads)
+}
+
+/// The workloads with a Ready pod on the target, or why they could not be read.
+pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadRecord>, String> {
+    let mut draft = Draft::new(GateId::Workloads, input);
+    let is_affected = |pod: &&Pod| is_replaced(pod) && pod.is_ready() && pod.node_name.as_deref() == Some(input.target);
+    let workloads = match built_in(&mut draft, SourceId::TargetPods, &input.facts.target_pods) {
+        Some(pods) if pods.items.iter().any(is_affected) => read(&mut draft, input),
+        _ => None,
+    };
+    if draft.stops() {
+        return Err(draft.finish("").message);
+    }
+    let record = |((namespace, kind, name), workload): (Key<'_>, Workload<'_>)| WorkloadRecord {
+        kind: kind.to_owned(),
+        namespace: namespace.to_owned(),
+        name: name.to_owned(),
+        ready: workload.count(Pod::is_ready),
+    };
+    Ok(workloads
+        .into_iter()
+        .flatten()
+        .filter(|(_, workload)| workload.pods.iter().any(is_affected))
+        .map(record)
+        .collect())
+}
+
+/// Blocks for each recorded workload with fewer Ready pods than it had, unless it wants fewer now.
+pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+    let Some(run) = input.run.filter(|run| !run.workloads.is_empty()) else { return };
+    let Some(mut workloads) = read(draft, input) else { return };
+    for WorkloadRecord { kind, namespace, name, ready: before } in &run.workloads {
+        let workload = workloads.remove(&(namespace.as_str(), kind.as_str(), name.as_str())).unwrap_or_default();
+        let desired = workload.desired.unwrap_or(if SCALED_KINDS.contains(&kind.as_str()) { 0 } else { *before });
+        let (ready, expected) = (workload.count(Pod::is_ready), desired.min(*before));
+        if ready >= expected {
+            continue;
+        }
+        let object = format!("{kind} {namespace}/{name}");
+        let message = format!("{object} has not recovered ({ready}/{expected} Ready): {}", workload.why_short());
+        let evidence = Evidence::new(object, "Ready pods", ready.to_string(), format!(">= {expected}"));
+        // A node that was cordoned before the run stays cordoned, so a pod that needs it cannot come back.
+        if run.was_unschedulable && ready + workload.count(|pod| pod.unschedulable().is_some()) >= expected {
+            draft.warn(Reason::WorkloadNotRecovered, message, evidence);
+        } else {
+            draft.block(Reason::WorkloadNotRecovered, message, evidence);
+        }
+    }
+}

@@ -1,0 +1,150 @@
+//! What is recorded before a drain, and when it counts as recovered.
+
+use serde_json::{Value, json};
+
+use super::*;
+use crate::api::SourceId::{ReplicaSets, StatefulSets, TargetPods, WorkloadPods};
+use crate::api::{Moment, Status};
+use crate::facts::Observation;
+use crate::gates::drain::testing::pod;
+use crate::gates::testing::{Case, World, ago, known};
+use crate::gates::workloads::GATE;
+
+fn replica_set(name: &str, replicas: i64) -> Value {
+    json!({
+        "metadata": {"name": name, "namespace": "shop", "ownerReferences": [{"kind": "Deployment", "name": "web", "controller": true}]},
+        "spec": {"replicas": replicas}, "status": {},
+    })
+}
+
+fn case_of(world: &mut World) -> Case {
+    *world.of(TargetPods) = world.of(WorkloadPods).clone();
+    let mut case = Case { moment: Moment::Settle, ..world.case().with_run() };
+    case.facts.workload_pods = known(world.of(WorkloadPods));
+    case
+}
+
+/// A Deployment with two pods on the target and one elsewhere, changed before and after the run records it.
+fn settling(before: fn(&mut World), after: fn(&mut World)) -> Case {
+    let mut world = World::healthy();
+    *world.of(WorkloadPods) = ["a", "b", "c"].map(pod).to_vec();
+    world.named(WorkloadPods, "c")["spec"]["nodeName"] = json!("worker1");
+    world.of(ReplicaSets).push(replica_set("web-1", 3));
+    before(&mut world);
+    let recorded = affected(&case_of(&mut world).input()).unwrap();
+    after(&mut world);
+    let mut case = case_of(&mut world);
+    case.run.as_mut().unwrap().workloads = recorded;
+    case
+}
+
+fn unchanged(_: &mut World) {}
+
+fn lose_one(world: &mut World) {
+    world.of(WorkloadPods).pop();
+}
+
+fn break_one(world: &mut World) {
+    let state = json!({"waiting": {"reason": "ErrImagePull", "message": "not found"}});
+    world.of(WorkloadPods)[0]["status"] =
+        json!({"phase": "Pending", "containerStatuses": [{"restartCount": 0, "state": state}]});
+}
+
+fn leave_one_unscheduled(world: &mut World) {
+    let condition =
+        json!({"type": "PodScheduled", "status": "False", "reason": "Unschedulable", "message": "no memory"});
+    let pod = &mut world.of(WorkloadPods)[0];
+    (pod["spec"], pod["status"]) = (json!({}), json!({"phase": "Pending", "conditions": [condition]}));
+}
+
+fn own_by(world: &mut World, kind: &str, name: &str, restart_policy: &str) {
+    for pod in world.of(WorkloadPods) {
+        pod["metadata"]["ownerReferences"] = json!([{"kind": kind, "name": name, "controller": true}]);
+        pod["spec"]["restartPolicy"] = json!(restart_policy);
+    }
+}
+
+fn roll_out(world: &mut World) {
+    *world.of(ReplicaSets) = vec![replica_set("web-1", 0), replica_set("web-2", 3)];
+    own_by(world, "ReplicaSet", "web-2", "Always");
+}
+
+fn exceed_quota(world: &mut World) {
+    lose_one(world);
+    world.of(ReplicaSets)[0]["status"] =
+        json!({"conditions": [{"type": "ReplicaFailure", "status": "True", "message": "quota"}]});
+}
+
+#[test]
+fn a_workload_needs_the_ready_pods_that_it_had_or_wants() {
+    #[rustfmt::skip]
+    let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 14] = [
+        ("recovered", unchanged, unchanged, None),
+        ("a replacement fails", unchanged, break_one, Some("Deployment shop/web has not recovered (2/3 Ready): pod a: ErrImagePull (not found)")),
+        ("no room", unchanged, leave_one_unscheduled, Some("pod a: Unschedulable (no memory)")),
+        ("no pod can be created", unchanged, exceed_quota, Some("its pods cannot be created (quota)")),
+        ("broken before", break_one, unchanged, None),
+        ("broken before and worse now", break_one, lose_one, Some("(1/2 Ready)")),
+        ("scaled down", unchanged, |world| { lose_one(world); *world.of(ReplicaSets) = vec![replica_set("web-1", 2)]; }, None),
+        ("deleted", unchanged, |world| { world.of(WorkloadPods).clear(); world.of(ReplicaSets).clear(); }, None),
+        ("being deleted", unchanged, |world| { lose_one(world); world.of(ReplicaSets)[0]["metadata"]["deletionTimestamp"] = json!(ago(5)); }, None),
+        ("rolled out", unchanged, roll_out, None),
+        ("rolled out and failing", unchanged, |world| { roll_out(world); break_one(world); }, Some("(2/3 Ready)")),
+        ("a StatefulSet", |world| { own_by(world, "StatefulSet", "db", "Always"); world.of(StatefulSets).push(replica_set("db", 3)); }, lose_one, Some("StatefulSet shop/db")),
+        ("an operator's pods", |world| own_by(world, "StrimziPodSet", "kafka", "Always"), lose_one, Some("has created no replacement")),
+        ("a Job ends", |world| own_by(world, "Job", "import", "Never"), lose_one, None),
+    ];
+    for (row, before, after, problem) in rows {
+        let finding = settling(before, after).ask(&GATE);
+        assert_eq!(finding.status, problem.map_or(Status::Pass, |_| Status::Block), "{row}: {}", finding.message);
+        assert!(finding.message.contains(problem.unwrap_or("have recovered")), "{row}: {}", finding.message);
+    }
+}
+
+#[test]
+fn an_unreadable_controller_is_not_a_deleted_one() {
+    for replica_sets in [Observation::NotAsked, known(&[json!({})])] {
+        let mut case = settling(unchanged, lose_one);
+        case.facts.replica_sets = replica_sets;
+        assert_eq!(case.ask(&GATE).status, Status::Unknown);
+    }
+}
+
+#[test]
+fn a_node_that_stays_cordoned_excuses_only_unschedulable_pods() {
+    let rows: [(fn(&mut World), Status); 2] = [(leave_one_unscheduled, Status::Warn), (break_one, Status::Block)];
+    for (after, status) in rows {
+        let mut case = Case { moment: Moment::Verify, ..settling(unchanged, after) };
+        case.run.as_mut().unwrap().was_unschedulable = true;
+        assert_eq!(case.ask(&GATE).status, status);
+    }
+}
+
+fn beside_an_unsettled_run() -> Case {
+    let mut world = World::healthy();
+    for node in world.of(SourceId::Nodes) {
+        node["metadata"]["labels"].take();
+    }
+    world.of(TargetPods).push(pod("a"));
+    world.of(SourceId::Maintenances).push(json!({
+        "metadata": {"name": "a"}, "spec": {"nodeName": "worker1"},
+        "status": {"phase": "Held", "outcome": "NotSettled", "workloads": [{"namespace": "media"}]},
+    }));
+    world.case()
+}
+
+#[test]
+fn no_other_node_starts_whatever_the_limit() {
+    let mut case = beside_an_unsettled_run();
+    case.settings.limits.max_unavailable = 3;
+    let finding = case.ask(&crate::gates::exclusive::GATE);
+    assert!(finding.stops() && finding.message.contains("has not recovered"), "{finding:?}");
+}
+
+#[test]
+fn a_large_cluster_is_listed_only_in_the_affected_namespaces() {
+    let mut case = beside_an_unsettled_run();
+    case.settings.workloads.capacity_max_nodes = 2;
+    let selections = crate::gates::follow_up::selections(WorkloadPods, &case.facts, &case.settings);
+    assert_eq!(selections, ["media", "shop"].map(|namespace| (namespace.to_owned(), String::new())));
+}

@@ -1,0 +1,195 @@
+//! An action that fails: what the record keeps of it, and how an operator aborts or retries it.
+
+use super::run::{ActionPod, Run, SOON_SECONDS};
+use super::time::{after, parse_time};
+use super::{Act, phase_of};
+use crate::api::record::{ActionFailure, Maintenance};
+use crate::api::{Action, MessageKind, Outcome, Phase};
+use crate::facts::{Cause, Diagnosis, Node, Pod};
+use crate::text::tail;
+
+/// Characters of output that a record keeps.
+const OUTPUT_CHARS: usize = 1024;
+/// How long a pod may fail to start. The kubelet retries a failed pull after 10 s.
+const START_SECONDS: i64 = 20;
+/// Rejections in a row that count as final. An API server that has just started rejects requests for a moment.
+const MAX_REJECTIONS: u32 = 5;
+/// kured's exit code after a fatal error.
+const KURED_FATAL: i64 = 1;
+
+/// The API server's refusal to create a pod.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Rejection {
+    /// Name of the pod.
+    pub pod: String,
+    /// The latest error.
+    pub message: String,
+    /// How often in a row.
+    pub count: u32,
+}
+
+/// How a pod failed, or why it cannot start.
+fn of_pod(run: &Run<'_>, pod: &Pod) -> Option<ActionFailure> {
+    let Diagnosis { ended, waiting, exit } = pod.diagnosis.as_deref().cloned().unwrap_or_default();
+    let is_overdue = pod.metadata.created.is_some_and(|created| run.input.now >= after(created, START_SECONDS));
+    let (exit_code, cause) = match (pod.phase.as_str(), exit) {
+        ("Failed", Some(exit)) => {
+            let reason = ended.map_or(exit.cause.reason, |cause| cause.reason);
+            (Some(exit.code), Cause { reason, message: exit.cause.message })
+        }
+        ("Failed", None) => (None, ended.or(waiting).unwrap_or_default()),
+        ("Pending", _) if is_overdue => (None, waiting?),
+        _ => return None,
+    };
+    Some(failure(pod, exit_code, cause))
+}
+
+fn failure(pod: &Pod, exit_code: Option<i64>, cause: Cause) -> ActionFailure {
+    ActionFailure {
+        pod: pod.metadata.full_name(),
+        exit_code,
+        reason: cause.reason,
+        output: tail(cause.message.trim(), OUTPUT_CHARS),
+    }
+}
+
+/// Before commit: backs out if this pod was rejected, cannot start or has failed.
+pub(super) fn backs_out(run: &mut Run<'_>, name: &str, summary: &str) -> bool {
+    let failure = match (run.own_pod(name), run.input.rejection) {
+        (ActionPod::There(pod), _) => of_pod(run, pod),
+        (ActionPod::Missing, Some(rejection)) if rejection.pod == name && rejection.count >= MAX_REJECTIONS => {
+            let output = tail(&rejection.message, OUTPUT_CHARS);
+            Some(ActionFailure { reason: "Rejected".to_owned(), output, ..ActionFailure::default() })
+        }
+        _ => None,
+    };
+    let Some(failure) = failure else { return false };
+    run.back_out(Outcome::ActionNotStarted, Phase::Failed, format!("{summary}: {failure}; run `maint doctor`"));
+    run.status.action_failure = Some(failure);
+    true
+}
+
+/// After commit: the failure that the action reports, if any.
+fn reported(run: &Run<'_>) -> Option<ActionFailure> {
+    match (run.action().ok()?, run.action_pod()) {
+        (Action::Pod, ActionPod::There(pod)) => of_pod(run, pod),
+        (Action::Pod, _) => None,
+        (Action::External, _) => {
+            let spec = &run.input.record.spec;
+            let done = spec.action_done.as_ref().filter(|done| done.failed)?;
+            let reason = if spec.command_waits { "" } else { "ReportedByOperator" }.to_owned();
+            Some(ActionFailure { exit_code: done.exit_code, reason, ..ActionFailure::default() })
+        }
+        // kured exits when its reboot command fails.
+        (Action::Kured, _) => run.kured_pods()?.into_iter().find_map(|pod| {
+            let exit = pod.diagnosis.as_ref()?.exit.clone()?;
+            let is_new = exit.at? >= parse_time(run.status.offered_at.as_ref())?;
+            (is_new && exit.code == KURED_FATAL).then(|| failure(pod, Some(exit.code), exit.cause))
+        }),
+    }
+}
+
+/// Whether a reboot that is under way ends a command like this too.
+fn may_be_the_reboot(failure: &ActionFailure) -> bool {
+    match (failure.reason.as_str(), failure.exit_code) {
+        ("OOMKilled", _) => false,
+        // `timeout` gave up on a connection; SIGHUP, SIGKILL, SIGPIPE or SIGTERM; ssh lost its connection.
+        (_, Some(code)) => matches!(code, 124 | 129 | 137 | 141 | 143 | 255),
+        // The last two are the kubelet's reasons during a graceful node shutdown.
+        (reason, None) => matches!(reason, "" | "Terminated" | "NodeShutdown"),
+    }
+}
+
+/// Returning: saves a failure of the action, and holds the run if no reboot can be expected. True if it is held.
+pub(super) fn holds(run: &mut Run<'_>, node: &Node) -> bool {
+    if run.status.reboots && run.has_new_boot(node) {
+        return false;
+    }
+    let is_new = run.status.action_failure.is_none();
+    let Some(failure) = run.status.action_failure.clone().or_else(|| reported(run)) else { return false };
+    run.status.action_failure = Some(failure.clone());
+    let why = format!("the action reported failure: {failure}");
+    if run.is_kureds() {
+        // kured still holds its lock. After its restart it releases the lock and gets one more grant.
+        if is_new {
+            report_kured(run, &failure);
+        }
+        return false;
+    }
+    if !run.status.reboots || !may_be_the_reboot(&failure) {
+        run.warn(&why);
+        run.hold(Outcome::ActionFailed.as_str(), "critical", why);
+        return true;
+    }
+    if run.new_cancel().is_some_and(|cancel| cancel.accept) {
+        run.hold(Outcome::ActionFailed.as_str(), "warning", why);
+        return true;
+    }
+    if is_new {
+        run.status.message = format!(
+            "the action ended with {failure}, which a reboot also causes: waiting for a new boot ID; to abort: maint cancel {} --accept",
+            run.name()
+        );
+        run.note(run.status.message.clone());
+    }
+    false
+}
+
+fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
+    let (namespace, pod) = failure.pod.split_once('/').unwrap_or_default();
+    let text = format!(
+        "kured ended with {failure} instead of rebooting {}; its log: kubectl -n {namespace} logs --previous {pod}",
+        run.node_name()
+    );
+    run.status.message = text.clone();
+    run.warn(&text);
+    run.tell(MessageKind::Incident, "warning", text);
+}
+
+/// Whether `maint cancel --accept` ends a run that still waits for its reboot.
+#[must_use]
+pub fn can_abort(record: &Maintenance) -> bool {
+    let has_failed = record.status.as_ref().is_some_and(|status| status.action_failure.is_some());
+    has_failed && phase_of(record) == Phase::Returning && record.spec.action != Action::Kured.as_str()
+}
+
+/// Whether `maint resume` runs the action again. Only a reboot is repeated: the boot ID shows that it had no effect.
+#[must_use]
+pub fn can_retry(record: &Maintenance) -> bool {
+    record.spec.action == Action::Pod.as_str()
+        && record.status.as_ref().is_some_and(|status| {
+            status.reboots && status.action_failure.is_some() && status.outcome == Outcome::ActionFailed.as_str()
+        })
+}
+
+/// Held: deletes a pod that could not start, or it might reboot the node after an abort. True until that is certain.
+pub(super) fn stops_pending_pod(run: &mut Run<'_>) -> bool {
+    match run.action_pod() {
+        _ if run.status.action_failure.is_none() => return false,
+        ActionPod::There(pod) if pod.phase == "Pending" && !pod.is_ending() => delete(run, pod),
+        ActionPod::Unreadable => {}
+        _ => return false,
+    }
+    run.look_again_in(SOON_SECONDS);
+    true
+}
+
+/// Held: deletes the failed pod and goes back to Acting, where all gates are evaluated again.
+pub(super) fn retry(run: &mut Run<'_>, by: &str) {
+    match run.action_pod() {
+        ActionPod::There(pod) if !pod.is_ending() => delete(run, pod),
+        ActionPod::There(_) | ActionPod::Unreadable => {}
+        ActionPod::Missing => {
+            run.heard_resume();
+            let status = &mut run.status;
+            (status.committed_at, status.offered_at, status.intent, status.action_failure) = (None, None, None, None);
+            status.outcome.clear();
+            run.enter(Phase::Acting, format!("{by} resumed the run: retrying the action"));
+        }
+    }
+    run.look_again_in(SOON_SECONDS);
+}
+
+fn delete(run: &mut Run<'_>, pod: &Pod) {
+    run.act(Act::DeleteActionPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
+}

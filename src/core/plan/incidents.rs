@@ -1,0 +1,123 @@
+//! API outages and failures of other nodes during a run: each is recorded, notified and part of the run's result.
+
+use jiff::Timestamp;
+
+use super::kept::finding_of;
+use super::run::Run;
+use super::time::{parse_time, stamp};
+use crate::api::record::{Incident, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry};
+use crate::api::{MessageKind, Phase};
+use crate::election::Outage;
+use crate::facts::Node;
+use crate::gates::reading::deletion_taint;
+use crate::gates::{nodes, predicts_api_outage};
+
+/// Incidents that one run records for outages, and as many for nodes.
+const MAX_INCIDENTS: usize = 10;
+
+pub(super) fn record(run: &mut Run<'_>, phase: Phase) {
+    if let Some(outage) = run.input.outage.filter(|_| phase.is_in_flight()) {
+        record_outage(run, outage);
+    }
+    // Before commit, a failing node ends the run with an outcome of its own.
+    if phase.is_committed() {
+        record_nodes(run);
+    }
+}
+
+fn expects_outage(status: &MaintenanceStatus) -> bool {
+    status.baseline.iter().filter_map(finding_of).any(|finding| predicts_api_outage(&finding))
+}
+
+fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
+    let known: Vec<&Incident> = run.status.incidents.iter().filter(|incident| incident.node.is_empty()).collect();
+    // The start of a run is a write, so no outage spans it. Its observed bounds can, by a few seconds.
+    let was_earlier =
+        started_at(&run.status).is_none_or(|started| until.duration_since(started) < started.duration_since(from));
+    // Two replicas observe the same outage with different bounds.
+    let is_known = known.iter().any(|incident| parse_time(incident.ended_at.as_ref()) > Some(from));
+    if was_earlier || is_known || known.len() >= MAX_INCIDENTS {
+        return;
+    }
+    let (started_at, seconds) = (stamp(from), until.duration_since(from).as_secs());
+    let what = match kind {
+        IncidentKind::NoLeader => "the Kubernetes API or maint itself was unavailable",
+        _ => "the Kubernetes API was unreachable",
+    };
+    let text = format!("{what} for {seconds} s from {started_at}");
+    run.status.incidents.push(Incident {
+        kind: kind.to_string(),
+        node: String::new(),
+        started_at,
+        ended_at: Some(stamp(until)),
+    });
+    // Time that was not observed does not count as healthy.
+    run.status.green_since = None;
+    run.warn(&text);
+    if !expects_outage(&run.status) {
+        notify(run, "warning", &format!("{text} and is back"));
+    }
+}
+
+fn record_nodes(run: &mut Run<'_>) {
+    let mut failed = Vec::new();
+    for node in run.input.facts.nodes.good() {
+        let (name, now) = (&node.metadata.name, run.input.now);
+        if let Some(known) = run.status.incidents.iter_mut().find(|incident| incident.node == *name) {
+            known.ended_at = Run::is_ready(node).then(|| known.ended_at.take().unwrap_or_else(|| stamp(now)));
+        } else if has_failed(run, node)
+            && run.status.incidents.iter().filter(|one| !one.node.is_empty()).count() < MAX_INCIDENTS
+        {
+            let kind = IncidentKind::NodeNotReady.to_string();
+            run.status.incidents.push(Incident { kind, node: name.clone(), started_at: stamp(now), ended_at: None });
+            failed.push(name.as_str());
+        }
+    }
+    if !failed.is_empty() {
+        let text = format!("{} became NotReady", failed.join(", "));
+        run.warn(format!("{text} during the run"));
+        notify(run, "critical", &text);
+    }
+}
+
+/// Whether another node is down unexpectedly: it was not down at the start, and is not joining, leaving or under maintenance.
+fn has_failed(run: &Run<'_>, node: &Node) -> bool {
+    let name = &node.metadata.name;
+    let Some((_, _, now)) = nodes::not_ready(node) else { return false };
+    let mut baseline = run.status.baseline.iter().flat_map(|finding| &finding.evidence);
+    let was_down = baseline.any(|old| old.object == now.object && old.field == now.field);
+    let is_joining =
+        node.metadata.created.zip(started_at(&run.status)).is_some_and(|(created, started)| created > started);
+    let is_leaving = node.metadata.deletion_timestamp.is_some() || deletion_taint(node).is_some();
+    let is_maintained = name == run.node_name() || (node.unschedulable && super::owner_of(node).is_some());
+    !(was_down || is_joining || is_leaving || is_maintained || nodes::is_ignored(run.input.settings, node))
+}
+
+fn started_at(status: &MaintenanceStatus) -> Option<Timestamp> {
+    parse_time(status.timeline.iter().find(|entry| entry.phase != Phase::Pending.as_str()).map(|entry| &entry.at))
+}
+
+fn notify(run: &mut Run<'_>, severity: &str, what: &str) {
+    let text = format!("During the maintenance of {}, {what}. Details: maint show {}", run.node_name(), run.name());
+    run.tell(MessageKind::Incident, severity, text);
+}
+
+/// The notification of a leader that loses the API during this run. It cannot be queued in the record, so it is sent
+/// directly. None if the outage was expected.
+#[must_use]
+pub fn api_lost(record: &Maintenance, since: Timestamp, now: Timestamp) -> Option<OutboxEntry> {
+    record.status.as_ref().filter(|status| !expects_outage(status))?;
+    Some(OutboxEntry {
+        id: format!("{}/api-lost-{}/{}", record.metadata.uid.as_ref()?, since.as_second(), MessageKind::Incident),
+        kind: MessageKind::Incident.to_string(),
+        severity: "critical".to_owned(),
+        text: format!(
+            "During the maintenance of {}, maint's leader lost the Kubernetes API at {}. The run continues when a replica \
+             reaches the API again. Check the control-plane nodes and etcd",
+            record.spec.node_name,
+            stamp(since)
+        ),
+        created_at: stamp(now),
+        ..OutboxEntry::default()
+    })
+}

@@ -1,0 +1,62 @@
+//! The preflight pod: the action's or the sentinel's pod, with a script that only checks.
+
+use maint_core::config::Settings;
+use maint_core::plan::Preflight;
+use serde_json::{Value, json};
+
+use super::{action_pod, sentinel_pod};
+
+/// Looks the command up on the host. Exit code 127 means that the host has no shell to do that with.
+const FIND_COMMAND: &str = r#"command -v nsenter >/dev/null || { echo "the image has no nsenter"; exit 1; }
+nsenter --target 1 --mount --uts --ipc --net --pid -- \
+  /bin/sh -c 'command -v "$1" || { echo "$1 was not found on the node"; exit 1; }' sh "$1" || [ $? = 127 ]"#;
+
+const CHECK_DIRECTORY: &str = r#"[ -w "${FILE%/*}" ] || { echo "the sentinel's directory is not writable"; exit 1; }"#;
+
+/// The pod. Admission and the kubelet treat it like the one that it stands in for.
+pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &str) -> Value {
+    let (mut pod, script) = match of {
+        Preflight::ActionPod => (action_pod::manifest(&settings.action.pod, name, node, ""), FIND_COMMAND),
+        Preflight::Sentinel(path) => {
+            let asked = sentinel_pod::Asked { name, node, path, mark: "", wanted_on: None };
+            (sentinel_pod::manifest(&settings.kured.sentinel, &asked), CHECK_DIRECTORY)
+        }
+    };
+    pod["metadata"]["labels"]["maint.dev/action"] = json!("preflight");
+    pod["metadata"]["annotations"] = json!({});
+    pod["spec"]["containers"][0]["command"][2] = json!(script);
+    pod
+}
+
+#[cfg(test)]
+mod tests {
+    use std::process::Command;
+
+    use super::*;
+
+    #[test]
+    fn it_differs_from_the_action_pod_only_in_its_script() {
+        let settings = Settings::default();
+        let mut preflight = manifest(&settings, &Preflight::ActionPod, "a", "worker2");
+        let mut action = action_pod::manifest(&settings.action.pod, "a", "worker2", "");
+        assert_eq!(preflight["spec"]["containers"][0]["command"][2].take(), FIND_COMMAND);
+        assert!(action["spec"]["containers"][0]["command"][2].take().as_str().unwrap().contains("exec nsenter"));
+        assert_eq!(preflight["spec"], action["spec"]);
+    }
+
+    #[test]
+    fn the_command_is_looked_up_and_never_run() {
+        let in_place = r#"shift 8; "$@""#;
+        let rows = [
+            (in_place, "false", true),
+            (in_place, "/missing; true", false),
+            ("return 127", "a", true),
+            ("return 1", "true", false),
+        ];
+        for (nsenter, command, passes) in rows {
+            let script = format!("nsenter() {{ {nsenter}; }}\n{FIND_COMMAND}");
+            let output = Command::new("/bin/sh").args(["-c", &script, "maint", command]).output().unwrap();
+            assert_eq!(output.status.success(), passes, "{nsenter}, {command}: {output:?}");
+        }
+    }
+}

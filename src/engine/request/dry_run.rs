@@ -1,0 +1,65 @@
+//! Checks whether the service could create a pod, without creating it.
+
+use http::Method;
+use maint_core::api::names::LABEL_OWN_PODS;
+use maint_core::config::Settings;
+use maint_core::doctor::DryRun;
+use maint_core::plan::Preflight;
+use serde_json::json;
+
+use super::Requests;
+use crate::execute::{Calls, Form, WriteError, preflight_pod};
+
+/// How the API server words a denial by RBAC, as opposed to one by admission.
+const DENIED_BY_RBAC: &str = "cannot create resource";
+
+impl<C: Calls> Requests<C> {
+    /// Creates the pod as a dry run. The caller need not be the service, so the service's RBAC is reviewed separately.
+    pub async fn dry_run(&self, settings: &Settings, pod: &Preflight, node: &str) -> DryRun {
+        match self.try_dry_run(settings, pod, node).await {
+            Ok(result) => result,
+            Err(WriteError::Forbidden(_)) => DryRun::NotPermitted,
+            Err(error) => DryRun::Failed(error.of_read().to_string()),
+        }
+    }
+
+    async fn try_dry_run(&self, settings: &Settings, pod: &Preflight, node: &str) -> Result<DryRun, WriteError> {
+        let namespace = pod.namespace(settings);
+        let service = self.service_user().await?;
+        let is_about_service =
+            |message: &str| service.as_ref().is_some_and(|user| message.contains(&format!("\"{user}\"")));
+        let path = format!("/api/v1/namespaces/{namespace}/pods?dryRun=All");
+        let manifest = preflight_pod::manifest(settings, pod, "maint-doctor", node);
+        if let Err(error) = self.call(Method::POST, &path, Form::Json, manifest).await {
+            let applies = error.rejection().filter(|why| !why.contains(DENIED_BY_RBAC) || is_about_service(why));
+            return applies.map(|why| DryRun::Rejected(why.to_owned())).ok_or(error);
+        }
+        let Some(user) = &service else { return Ok(DryRun::Accepted) };
+        match self.may_create_pods(user, namespace).await {
+            Ok(true) => Ok(DryRun::Accepted),
+            Ok(false) => Ok(DryRun::Rejected(format!("{user} may not create pods in namespace {namespace}"))),
+            // The caller is the service, so the dry run has shown its permission.
+            Err(WriteError::Forbidden(why)) if is_about_service(&why) => Ok(DryRun::Accepted),
+            Err(error) => Err(error),
+        }
+    }
+
+    /// The user name of the service's pods; none if it does not run in the cluster.
+    async fn service_user(&self) -> Result<Option<String>, WriteError> {
+        let (namespace, (label, value)) = (&self.namespace, LABEL_OWN_PODS);
+        let pods =
+            self.calls.read(&format!("/api/v1/namespaces/{namespace}/pods?labelSelector={label}%3D{value}")).await?;
+        let account = pods["items"][0]["spec"]["serviceAccountName"].as_str();
+        Ok(account.map(|account| format!("system:serviceaccount:{namespace}:{account}")))
+    }
+
+    async fn may_create_pods(&self, user: &str, namespace: &str) -> Result<bool, WriteError> {
+        let review = json!({"spec": {
+            "user": user,
+            "groups": ["system:authenticated", "system:serviceaccounts", format!("system:serviceaccounts:{}", self.namespace)],
+            "resourceAttributes": {"namespace": namespace, "verb": "create", "resource": "pods"},
+        }});
+        let path = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
+        Ok(self.call(Method::POST, path, Form::Json, review).await?["status"]["allowed"] == true)
+    }
+}
