@@ -106,7 +106,9 @@ impl Drop for Served {
     }
 }
 
-#[test]
+/// Only Linux has more than one loopback address by default.
+#[cfg_attr(target_os = "linux", test)]
+#[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "not a test here"))]
 fn verbs_work_on_the_cluster_that_is_served() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
     command.args([FAST, &["--scenario", "smooth", "--serve"]].concat()).current_dir(root());
@@ -138,6 +140,7 @@ fn verbs_work_on_the_cluster_that_is_served() {
         (&["halt", "--reason", "wait"], 0, ""),
         (&["unhalt"], 0, ""),
     ];
+    crate::released::assert_live_fields_are_printed(ask);
     for (verb, code, part) in rows {
         let run = ask(verb);
         assert!(run.code == *code && format!("{}{}", run.stdout, run.stderr).contains(part), "{run}");

@@ -22,6 +22,7 @@ mod live;
 mod pictures;
 mod plan;
 mod post_check;
+mod released;
 #[cfg(target_os = "linux")]
 mod scale;
 mod sick;

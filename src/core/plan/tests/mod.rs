@@ -15,6 +15,7 @@ mod people;
 mod play;
 mod properties;
 mod recovery;
+mod released;
 mod seat;
 mod table;
 mod turn;

@@ -1,0 +1,59 @@
+//! Runs that release 0.1.0 left in flight or held are continued after an upgrade.
+
+use serde_json::json;
+
+use super::play::Play;
+use super::table::{power_loss, with_kured};
+use super::world::{TARGET, UID};
+use crate::api::record::Maintenance;
+use crate::api::{Phase, SourceId, names};
+use crate::plan::{parse_time, phase_of};
+
+macro_rules! stored {
+    ($state:literal) => {
+        include_str!(concat!("../../../../tests/fixtures/released/0.1.0/", $state, "/maintenances.jsonl"))
+    };
+}
+
+/// The run in this phase under a new leader, on a drained node that matches what it recorded.
+fn upgraded(records: &str, phase: Phase) -> Play {
+    let mut records = records.lines().map(|line| serde_json::from_str::<Maintenance>(line).unwrap());
+    let mut record = records.find(|record| phase_of(record) == phase).unwrap();
+    (record.spec.node_name, record.metadata.uid) = (TARGET.to_owned(), Some(UID.to_owned()));
+    let status = record.status.clone().unwrap();
+    let mut play = Play::new(record.spec.clone());
+    let scene = &mut play.scene;
+    (scene.now, scene.term) = (parse_time(status.step_started_at.as_ref()).unwrap(), status.term + 1);
+    scene.record = Some(record);
+    scene.world.of(SourceId::TargetPods).clear();
+    let (recorded, node) = (status.node.unwrap(), scene.find(TARGET).unwrap());
+    node["metadata"]["uid"] = json!(recorded.uid);
+    node["status"]["nodeInfo"]["bootID"] =
+        json!(if recorded.boot_id_after.is_empty() { recorded.boot_id_before } else { recorded.boot_id_after });
+    scene.cordon(TARGET, true, names::FIELD_MANAGER);
+    scene.annotate(TARGET, names::ANNOTATION_OWNER, Some(json!({"maintenance": UID, "term": status.term}).to_string()));
+    play
+}
+
+#[test]
+fn stored_runs_are_continued_to_their_end() {
+    let rows: [(&str, Phase, fn(&mut Play)); 3] = [
+        (stored!("night-held"), Phase::Held, |_| {}),
+        (stored!("observe-held-did-not-reboot"), Phase::Held, power_loss),
+        (stored!("orphaned-lock-in-flight"), Phase::Acting, |play| with_kured(&mut play.scene)),
+    ];
+    for (records, phase, event) in rows {
+        let mut play = upgraded(records, phase);
+        let timeline = play.status().timeline;
+        event(&mut play);
+        play.run();
+        assert_eq!(
+            (play.status().outcome.as_str(), play.scene.node_line().as_str()),
+            ("Proven", "schedulable"),
+            "{}",
+            play.told()
+        );
+        assert!(play.status().timeline.starts_with(&timeline));
+        play.assert_nothing_left(phase.as_str());
+    }
+}

@@ -1,0 +1,131 @@
+//! What release 0.1.0 stored still opens without loss, and what it printed is still printed.
+
+use std::collections::BTreeSet;
+use std::path::{Path, PathBuf};
+
+use maint_core::api::record::{Maintenance, MaintenanceReport};
+use maint_core::api::{Asked, Document, Halt, Hold, Owner, Proven};
+use maint_core::config::Settings;
+use maint_core::state::{GreenMatrix, SinceEntry, parse_api_servers};
+use serde_json::{Value, json};
+
+use crate::api::{Api, RECORDS, REPORTS};
+use crate::support::{Run, root};
+use crate::tidy::{files, none, text_of};
+
+const RELEASE: &str = "tests/fixtures/released/0.1.0";
+/// The state that `maint demo --scenario smooth --serve` ends in.
+const SERVED: &str = "smooth-done";
+
+fn released(name: &str) -> Vec<PathBuf> {
+    let found = files(RELEASE, name);
+    assert!(!found.is_empty(), "{RELEASE} has no {name}");
+    found
+}
+
+fn objects(path: &Path) -> Vec<Value> {
+    text_of(path).lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+}
+
+fn all_objects(name: &str) -> Vec<Value> {
+    released(name).iter().flat_map(|path| objects(path)).collect()
+}
+
+/// Every field of `old` has the same value in `new`.
+fn assert_kept(old: &Value, new: &Value, path: &str) {
+    match old.as_object() {
+        Some(fields) => fields.iter().for_each(|(key, value)| assert_kept(value, &new[key], &format!("{path}.{key}"))),
+        None => assert_eq!(old, new, "{path}"),
+    }
+}
+
+#[test]
+fn configurations_keep_their_values() {
+    let as_json = |text: &str| json!(text.parse::<toml::Table>().unwrap());
+    for text in released(".toml").iter().map(|path| text_of(path)) {
+        assert_kept(&as_json(&text), &as_json(&Settings::parse(&text, "maint.toml").unwrap().to_toml().unwrap()), "");
+    }
+}
+
+#[test]
+fn records_are_written_back_without_loss() {
+    for old in all_objects("maintenances.jsonl") {
+        assert_kept(&old, &json!(serde_json::from_value::<Maintenance>(old.clone()).unwrap()), "");
+    }
+    for old in all_objects("maintenancereports.jsonl") {
+        assert_kept(&old, &json!(serde_json::from_value::<MaintenanceReport>(old.clone()).unwrap()), "");
+    }
+}
+
+#[test]
+fn annotations_and_config_maps_are_written_back_without_loss() {
+    for object in ["nodes.jsonl", "configmaps.jsonl", "maintenances.jsonl"].into_iter().flat_map(all_objects) {
+        let annotations = object["metadata"]["annotations"].as_object().into_iter().flatten();
+        let own = annotations.filter(|(key, _)| key.starts_with("maint.dev/"));
+        for (key, text) in own.chain(object["data"].as_object().into_iter().flatten()) {
+            let text = text.as_str().unwrap();
+            let new = match key.as_str() {
+                "maint.dev/asked" => json!(Asked::parse(text).unwrap()),
+                "maint.dev/hold" => json!(Hold::parse(text).unwrap()),
+                "maint.dev/owner" => json!(Owner::parse(text).unwrap()),
+                "maint.dev/proven" => json!(Proven::parse(text).unwrap()),
+                "api-servers" => json!(parse_api_servers(text).unwrap()),
+                "halt" => json!(Halt::parse(text).unwrap()),
+                "last-green-matrix" => json!(GreenMatrix::parse(text).unwrap()),
+                "since" => json!(SinceEntry::parse_list(text).unwrap()),
+                // A plain number.
+                "term" => continue,
+                other => panic!("{other} is not tested"),
+            };
+            assert_kept(&serde_json::from_str(text).unwrap(), &new, key);
+        }
+    }
+}
+
+fn fields(value: &Value, path: String) -> BTreeSet<String> {
+    let mut found: BTreeSet<String> = match value {
+        Value::Object(members) => {
+            members.iter().flat_map(|(key, value)| fields(value, format!("{path}.{key}"))).collect()
+        }
+        Value::Array(items) => items.iter().flat_map(|item| fields(item, format!("{path}[]"))).collect(),
+        _ => BTreeSet::new(),
+    };
+    found.insert(path);
+    found
+}
+
+fn assert_fields_are_printed(outputs: &Path, maint: impl Fn(&[&str]) -> Run) {
+    let mut missing = Vec::new();
+    for output in objects(outputs) {
+        let command = output["command"].as_str().expect("a command");
+        let run = maint(&command.split(' ').chain(["-o", "json"]).collect::<Vec<_>>());
+        let printed = fields(&serde_json::from_str(&run.stdout).unwrap_or_else(|_| panic!("{run}")), String::new());
+        let released = output["fields"].as_array().expect("fields").iter().filter_map(Value::as_str);
+        missing.extend(released.filter(|field| !printed.contains(*field)).map(|field| format!("{command}: {field}")));
+    }
+    none(&format!("fields of {} are no longer printed", outputs.display()), &missing);
+}
+
+#[test]
+fn stored_records_are_printed_with_all_released_fields() {
+    for outputs in released("output.jsonl").iter().filter(|path| !path.ends_with(format!("{SERVED}/output.jsonl"))) {
+        let mut api = Api::new();
+        for (path, file) in [(RECORDS, "maintenances.jsonl"), (REPORTS, "maintenancereports.jsonl")] {
+            let stored = objects(&outputs.with_file_name(file));
+            for object in &stored {
+                api = api.answer(
+                    &format!("GET {path}/{}", object["metadata"]["name"].as_str().unwrap()),
+                    200,
+                    object.clone(),
+                );
+            }
+            api = api.list(path, stored);
+        }
+        assert_fields_are_printed(outputs, |arguments| api.maint(arguments));
+    }
+}
+
+/// The same for every subcommand that reads a cluster, on the served demo.
+pub fn assert_live_fields_are_printed(maint: impl Fn(&[&str]) -> Run) {
+    assert_fields_are_printed(&root().join(RELEASE).join(SERVED).join("output.jsonl"), maint);
+}
