@@ -15,6 +15,9 @@ use crate::runtime::Clock;
 pub const WRITE_LIMIT: Duration = Duration::from_secs(8);
 /// Answers larger than this are not read: records are limited to 64 KiB, nodes to a few times that.
 const BODY_LIMIT: usize = 4 * 1024 * 1024;
+/// A restarted API server rejects the first reads of a custom resource while it fills its cache.
+const READ_RETRIES: usize = 3;
+const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The media type of a body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -53,6 +56,11 @@ pub struct Reply {
 }
 
 impl Reply {
+    fn is_storage_initializing(&self) -> bool {
+        let message = self.document.as_deref().filter(|_| self.code == 429).and_then(message_of);
+        message.is_some_and(|message| message.contains("storage is (re)initializing"))
+    }
+
     /// The document of a 2xx answer.
     ///
     /// # Errors
@@ -70,7 +78,7 @@ impl Reply {
 /// One request to the API and its answer, both documents: what fenced writes and requests of people rest on. A kube
 /// client carries them as text; a world in memory takes them as they are.
 pub trait Calls: Send + Sync {
-    /// Sends a request and waits for its answer, whatever it says, at most so long. Nothing is retried.
+    /// Sends a request and waits for its answer, whatever it says, at most so long. No write is retried.
     ///
     /// # Errors
     /// Without an answer: [`WriteError::TimedOut`], [`WriteError::Transport`].
@@ -161,6 +169,27 @@ async fn exchange(
     body: Option<&Value>,
     limit: Duration,
 ) -> Result<Reply, WriteError> {
+    let retries = if method == http::Method::GET { READ_RETRIES } else { 0 };
+    let attempt = || exchange_once(client, (&method, path), form, body);
+    let attempts = async {
+        for _ in 0..retries {
+            let reply = attempt().await?;
+            if !reply.is_storage_initializing() {
+                return Ok(reply);
+            }
+            clock.sleep(READ_RETRY_DELAY).await;
+        }
+        attempt().await
+    };
+    clock.timeout(limit, attempts).await.map_err(|late| WriteError::TimedOut { limit: late.limit })?
+}
+
+async fn exchange_once(
+    client: &kube::Client,
+    (method, path): (&http::Method, &str),
+    form: Form,
+    body: Option<&Value>,
+) -> Result<Reply, WriteError> {
     let request = http::Request::builder()
         .method(method)
         .uri(path)
@@ -168,22 +197,15 @@ async fn exchange(
         .header(http::header::ACCEPT, "application/json")
         .body(body.map_or_else(Body::empty, |body| Body::from(body.to_string().into_bytes())))
         .map_err(|error| WriteError::Invalid(error.to_string()))?;
-    let exchange = async {
-        let response = client.send(request).await.map_err(|error| WriteError::Transport(error.to_string()))?;
-        let code = response.status().as_u16();
-        let header = response.headers().get(http::header::RETRY_AFTER);
-        let retry_after_seconds = header.and_then(|value| value.to_str().ok()?.parse().ok());
-        let bytes = Limited::new(response.into_body(), BODY_LIMIT)
-            .collect()
-            .await
-            .map_err(|error| WriteError::Transport(error.to_string()))?
-            .to_bytes();
-        Ok((code, retry_after_seconds, bytes))
-    };
-    let (code, retry_after_seconds, bytes) = match clock.timeout(limit, exchange).await {
-        Ok(answer) => answer?,
-        Err(late) => return Err(WriteError::TimedOut { limit: late.limit }),
-    };
+    let response = client.send(request).await.map_err(|error| WriteError::Transport(error.to_string()))?;
+    let code = response.status().as_u16();
+    let header = response.headers().get(http::header::RETRY_AFTER);
+    let retry_after_seconds = header.and_then(|value| value.to_str().ok()?.parse().ok());
+    let bytes = Limited::new(response.into_body(), BODY_LIMIT)
+        .collect()
+        .await
+        .map_err(|error| WriteError::Transport(error.to_string()))?
+        .to_bytes();
     let document: Option<Value> = serde_json::from_slice(&bytes).ok();
     let text = match &document {
         Some(document) if message_of(document).is_some() => String::new(),
@@ -225,9 +247,31 @@ pub fn message_of(status: &Value) -> Option<String> {
 
 #[cfg(test)]
 mod tests {
+    use std::sync::atomic::{AtomicUsize, Ordering};
+
     use serde_json::json;
 
     use super::*;
+    use crate::testing;
+
+    #[tokio::test(start_paused = true)]
+    async fn only_reads_wait_for_storage_that_is_initializing() {
+        let (env, _owner) = testing::env();
+        for (method, rejections, succeeds) in
+            [(http::Method::GET, 3, true), (http::Method::GET, 4, false), (http::Method::POST, 1, false)]
+        {
+            let requests = AtomicUsize::new(0);
+            let client = testing::client(move |_| {
+                if requests.fetch_add(1, Ordering::Relaxed) < rejections {
+                    testing::status(429, "TooManyRequests", "storage is (re)initializing")
+                } else {
+                    testing::json(200, &json!({}))
+                }
+            });
+            let result = send(&client, &env.clock, method.clone(), "/records", Form::Json, None).await;
+            assert_eq!(result.is_ok(), succeeds, "{method} after {rejections} rejections: {result:?}");
+        }
+    }
 
     #[test]
     fn only_a_list_of_the_kind_is_a_list() {
