@@ -20,13 +20,11 @@ use crate::harness::wait::Limit;
 use crate::harness::{Cluster, wait};
 
 pub fn cases() -> Vec<Case> {
-    let all = vec![
+    vec![
         case("deploy::manifests_are_accepted_without_a_warning", manifests_are_accepted),
         case("deploy::the_service_has_the_rights_that_it_uses", rights_are_those_that_are_used),
         case("deploy::people_have_their_verbs_and_nothing_else", people_have_their_verbs),
-    ];
-    println!("figure cases.deploy {} cases", all.len());
-    all
+    ]
 }
 
 const APPLY: Limit = Limit::seconds("kubectl-apply", 60);

@@ -9,6 +9,5 @@ pub fn cases() -> Vec<Case> {
     let mut all = vec![case("drain::110_pods_that_end_in_2_seconds", run)];
     all.extend(super::drain_waits::cases());
     all.extend(super::drain_names::cases());
-    println!("figure cases.drain {} cases", all.len());
     all
 }

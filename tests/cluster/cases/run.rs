@@ -31,7 +31,6 @@ pub fn cases() -> Vec<Case> {
     all.extend(super::run_words::cases());
     all.extend(super::run_dns::cases());
     all.extend(super::run_canary::cases());
-    println!("figure cases.run {} cases", all.len());
     all
 }
 

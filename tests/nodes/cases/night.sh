@@ -5,7 +5,11 @@ for node in "${NODES[@]}"; do
   on "$node" touch /var/run/reboot-required
 done
 
-for node in "${NODES[@]}"; do wait_until 1200 notified "$node (is done|is HELD|was not maintained)"; done
+for node in "${NODES[@]}"; do
+  wait_until 900 notified "$node is being maintained"
+  wait_for_phase "$node" Succeeded
+  wait_until 60 notified "$node is done"
+done
 
 for node in "${NODES[@]}"; do
   has_rebooted "$node" "${before[$node]}"

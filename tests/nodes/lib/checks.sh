@@ -27,7 +27,7 @@ run_has() {
   status=$(latest_run "$1" | jq '.status | del(.outbox, .conditions, .baseline, .dns)')
   [[ $(jq "$2" <<<"$status") == true ]] || fail "not true of the run on $1: $2"$'\n'"$status"
 }
-wait_for_phase() { wait_until 360 run_has "$1" ".phase == \"$2\""; }
+wait_for_phase() { wait_until 420 run_has "$1" ".phase == \"$2\""; }
 
 # notified PATTERN: Slack has received such a message during this case.
 notified() {
@@ -53,7 +53,7 @@ leader_node() {
 before_reboot() { on "$1" tee /run/node/before-reboot <<<"$2" >/dev/null; }
 
 # break_command COMPONENT: prints a command that makes a static pod crash.
-break_command() { echo "sed -i 's/^    - $1\$/&\\n    - --no-such-flag/' /etc/kubernetes/manifests/$1.yaml"; }
+break_command() { printf %s "sed -i 's/^    - $1\$/&\\n    - --no-such-flag/' /etc/kubernetes/manifests/$1.yaml"; }
 repair() { on "$1" sed -i /--no-such-flag/d "/etc/kubernetes/manifests/$2.yaml"; }
 
 host_sysctls() { grep -r . /proc/sys/{kernel/{panic,panic_on_oops,keys},vm/{overcommit_memory,panic_on_oom},net/ipv4/ip_forward}; }

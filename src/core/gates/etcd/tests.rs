@@ -50,7 +50,7 @@ fn members_are_found_from_whatever_the_cluster_shows() {
     const LOST: &str = "1 of 2 etcd voters are healthy without worker2";
     const UNDECLARED: &str = "set etcd_members or external_datastore";
     #[rustfmt::skip]
-    let rows: [(&str, Case, Status, &str); 16] = [
+    let rows: Vec<(&str, Case, Status, &str)> = vec![
         ("kubeadm", kubeadm(3, |_| {}), Pass, KEPT),
         ("kubeadm with the etcd label", kubeadm(3, |world| world.of(Nodes)[0]["metadata"]["labels"][LABEL_ETCD] = json!("")), Pass, KEPT),
         ("two members", kubeadm(2, |_| {}), Block, LOST),

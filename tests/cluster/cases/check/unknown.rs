@@ -111,7 +111,7 @@ const ROWS: &[Row] = &[
         name: "check::pods_forbidden",
         resource: "pods",
         source: "target-pods",
-        gates: &["disruption-budgets", "workloads", "backups"],
+        gates: &["disruption-budgets", "workloads", "backups", "static-pods"],
     },
     Row {
         name: "check::budgets_forbidden",
@@ -160,6 +160,7 @@ const ROWS: &[Row] = &[
             "longhorn-volumes",
             "longhorn-system",
             "attachments",
+            "static-pods",
             "control-plane",
             "kubelet-reachability",
         ],
@@ -189,7 +190,7 @@ fn expect_unread(answer: &Answer, row: &Row, value: &str) -> Result<()> {
     for gate in row.gates {
         let finding = answer.finding(gate)?;
         // Which API servers there should be is itself told by lists.
-        let told = [row.source, "api-servers", "matrix"].iter().any(|source| {
+        let told = [row.source, "api-servers", "matrix", "static-pods"].iter().any(|source| {
             let shown = json!({ "object": source, "field": "read", "value": value, "wanted": "an answer" });
             finding["evidence"].as_array().is_some_and(|evidence| evidence.contains(&shown))
         });
