@@ -29,7 +29,7 @@ pub enum Exit {
     Interrupted = 130,
 }
 
-/// Shown below `--help`; README.md has the same table, and a test compares.
+/// Shown below `--help`; the guide has the same table, and a test compares.
 pub const HELP: &str = "\
 Exit codes:
   0    fine (warnings allowed)

@@ -233,7 +233,7 @@ fn every_runbook_has_a_reason() {
         .into_iter()
         .flatten()
         .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
-        .filter(|name| !["README.md", "operations", "decisions"].contains(&name.as_str()))
+        .filter(|name| !["README.md", "operations", "decisions", "guide", "development"].contains(&name.as_str()))
         .filter(|name| !Reason::ALL.iter().any(|reason| format!("{reason}.md") == *name))
         .collect();
     none("runbooks without a reason", &bad);
@@ -291,8 +291,7 @@ fn meaning(reason: Reason) -> String {
 }
 
 #[test]
-fn the_readme_shows_what_is() {
-    let readme = text_of(&root().join("README.md"));
+fn the_guide_shows_the_real_output() {
     let mut gates = String::from("| gate | asks | default |\n|---|---|---|\n");
     for gate in GATES {
         gates.push_str(&format!("| `{}` | {} | {} |\n", gate.id, gate.doc, gate.default_policy));
@@ -302,11 +301,16 @@ fn the_readme_shows_what_is() {
     let help = maint(&["--help"]).stdout;
     let codes = help.split_once("Exit codes:\n").expect("the help tells the exit codes").1;
     let codes = codes.lines().fold(String::from("```\n"), |text, line| text + line + "\n") + "```\n";
-    let mut wanted = readme.clone();
-    for (name, text) in [("gates", gates), ("blocked", blocked), ("exit codes", codes), ("dump", dump_line())] {
-        wanted = fill(&wanted, name, &text);
+    let blocks = [
+        ("gates", "gates", gates),
+        ("checking", "blocked", blocked),
+        ("checking", "exit codes", codes),
+        ("checking", "dump", dump_line()),
+    ];
+    for (page, name, text) in blocks {
+        let path = root().join(format!("runbooks/guide/{page}.md"));
+        same_or_bless(&path, &fill(&text_of(&path), name, &text));
     }
-    same_or_bless(&root().join("README.md"), &wanted);
 }
 
 /// The line that saves a dump: every row of the source table, and the CRDs.
@@ -372,8 +376,8 @@ fn every_decision_has_a_number_of_its_own_and_no_number_is_left_out() {
 /// Puts text between `<!-- NAME -->` and `<!-- end of NAME -->`.
 fn fill(document: &str, name: &str, text: &str) -> String {
     let (begin, end) = (format!("<!-- {name} -->\n"), format!("<!-- end of {name} -->\n"));
-    let (before, rest) = document.split_once(&begin).unwrap_or_else(|| panic!("README.md lacks {begin}"));
-    let (_, after) = rest.split_once(&end).unwrap_or_else(|| panic!("README.md lacks {end}"));
+    let (before, rest) = document.split_once(&begin).unwrap_or_else(|| panic!("the page lacks {begin}"));
+    let (_, after) = rest.split_once(&end).unwrap_or_else(|| panic!("the page lacks {end}"));
     format!("{before}{begin}{text}{end}{after}")
 }
 

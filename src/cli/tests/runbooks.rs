@@ -19,7 +19,7 @@ fn words(line: &str) -> Vec<String> {
 #[test]
 fn every_command_in_a_runbook_is_one() {
     let (mut count, mut bad) = (0, Vec::new());
-    for folder in ["runbooks", "runbooks/operations"] {
+    for folder in ["runbooks", "runbooks/operations", "runbooks/guide"] {
         let entries = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().expect("a folder");
         for path in entries.map(|entry| entry.expect("an entry").path()).filter(|path| path.is_file()) {
             let text = std::fs::read_to_string(&path).expect("a page");

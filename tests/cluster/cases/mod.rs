@@ -61,7 +61,7 @@ pub const PER_COMMIT: &[&str] = &[
     "check::healthy",
     "check::volume_rebuilding",
     "check::pods_forbidden",
-    "check::dump_by_the_line_of_the_readme",
+    "check::dump_by_the_line_of_the_guide",
     "post_check::cut_tunnel",
     "run::pod_reboots_a_node",
     "run::service_restart_evicts_nothing",

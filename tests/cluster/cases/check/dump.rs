@@ -52,7 +52,7 @@ pub fn cases() -> Vec<Case> {
     vec![
         case("check::dump_of_a_healthy_cluster", |cluster| same(cluster, None)),
         case("check::dump_with_a_volume_rebuilding", |cluster| same(cluster, Some(Volume::Rebuilding(3)))),
-        case("check::dump_by_the_line_of_the_readme", one_line),
+        case("check::dump_by_the_line_of_the_guide", one_line),
     ]
 }
 
@@ -87,10 +87,10 @@ async fn same(cluster: Arc<Cluster>, home: Option<Volume>) -> Result<()> {
     Ok(())
 }
 
-/// Runs the README's line as it stands there, and judges what it saved.
-pub(super) async fn by_the_readme(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<Answer> {
-    let mut lines = include_str!("../../../../README.md").lines();
-    let line = lines.find(|line| line.ends_with("> dump.json")).context("no such line in the README")?;
+/// Runs the guide's line as it stands there, and judges what it saved.
+pub(super) async fn by_the_guide(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<Answer> {
+    let mut lines = include_str!("../../../../runbooks/guide/checking.md").lines();
+    let line = lines.find(|line| line.ends_with("> dump.json")).context("no such line in the guide")?;
     let kubectl = cluster.kubectl();
     let path = format!("{}:/usr/bin:/bin", kubectl.parent().context("a folder")?.display());
     let mut command = Command::new("bash");
@@ -103,10 +103,10 @@ pub(super) async fn by_the_readme(cluster: &Cluster, kubeconfig: &Path, argument
 /// No `--complete` is needed, and what could not be saved is named.
 async fn one_line(cluster: Arc<Cluster>) -> Result<()> {
     let live = check(&cluster, &cluster.kubeconfig_path(), &[]).await?;
-    let dump = by_the_readme(&cluster, &cluster.kubeconfig_path(), &[]).await?;
+    let dump = by_the_guide(&cluster, &cluster.kubeconfig_path(), &[]).await?;
     dump.stops(0, "unknown")?;
     compare(&live.report, &dump.report)?;
-    let lacking = by_the_readme(&cluster, &account_without(&cluster, "longhorn.io", "engines").await?, &[]).await?;
+    let lacking = by_the_guide(&cluster, &account_without(&cluster, "longhorn.io", "engines").await?, &[]).await?;
     lacking.stops(4, "block")?;
     ensure!(lacking.text.contains("no file in the dump has kind Engine (longhorn.io)"), "{}", lacking.text);
     Ok(())

@@ -216,7 +216,7 @@ async fn installed(cluster: &Cluster, client: &Client, arguments: &[&str]) -> Re
     let live = check(cluster, &cluster.kubeconfig_path(), arguments).await?;
     live.expect(3, "block", "unknown", &OPERATORS.iter().map(|operator| operator.wanted).collect::<Vec<_>>())?;
     ensure!(live.finding("longhorn-volumes")?["outlook"]["waitEnds"].is_string(), "no end of the wait:\n{}", live.text);
-    let saved = dump::by_the_readme(cluster, &cluster.kubeconfig_path(), arguments).await?;
+    let saved = dump::by_the_guide(cluster, &cluster.kubeconfig_path(), arguments).await?;
     dump::compare(&live.report, &saved.report)?;
     for _ in OPERATORS {}
     Ok(())
