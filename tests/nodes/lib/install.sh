@@ -50,5 +50,5 @@ install_all() {
   kubectl apply -f "$HERE/manifests/shop.yaml"
   run_documented kured/README.md "rollout status"
   log "waiting for the first post-check"
-  wait_until 180 kubectl wait maintenancereports --all --for 'jsonpath={.status.verdict}=clear' --timeout=5s
+  wait_until 180 grep -q "post-check.*9/9" "$STATE/notifications.jsonl"
 }
