@@ -208,5 +208,4 @@ impl AccountToken {
 }
 
 #[cfg(test)]
-#[path = "account/tests.rs"]
 mod tests;
