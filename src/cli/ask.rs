@@ -9,7 +9,6 @@ use maint_core::api::{Action, Asked, Document as _, GateId, Phase, QuestionSourc
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::Node;
 use maint_core::jiff::SignedDuration;
-use maint_core::plan::phase_of;
 use maint_core::report::length;
 use maint_engine::execute::WriteError;
 
@@ -77,11 +76,11 @@ impl Ask {
         Ok(MaintenanceSpec {
             node_name: self.node.clone(),
             scope: scope.name.clone(),
-            action: action.map(|action| action.as_str().to_owned()).unwrap_or_default(),
-            trigger: Trigger::Manual.as_str().to_owned(),
+            action: action.map(Into::into).unwrap_or_default(),
+            trigger: Trigger::Manual.into(),
             requested_by: by,
             reason: self.reason.clone(),
-            strategy: self.strategy.map(|strategy| strategy.as_str().to_owned()),
+            strategy: self.strategy.map(Into::into),
             command_waits: waits,
             start_timeout_seconds: Some(timeout),
             overrides,
@@ -96,7 +95,7 @@ impl Ask {
     pub async fn look(&self, session: &Session) -> anyhow::Result<(Node, Vec<Maintenance>)> {
         let node = session.node(&self.node).await?;
         let active = session.active_of(&self.node).await?;
-        if let Some(running) = active.iter().find(|record| phase_of(record) != Phase::Pending) {
+        if let Some(running) = active.iter().find(|record| record.phase() != Phase::Pending) {
             let name = name_of(running);
             return Err(not_now(format!(
                 "a run of {} is in flight: {}\n  what helps: maint show {name}",
@@ -154,13 +153,13 @@ impl Ask {
 /// Where kured asks by itself, a person's run needs no sentinel file.
 fn kureds_question<'a>(wish: &MaintenanceSpec, node: &Node, pending: &'a [Maintenance]) -> Option<&'a str> {
     let wished = pending.iter().filter(|record| is_wish_of_kured(record, node));
-    wished.filter(|_| wish.action == Action::Kured.as_str()).find_map(asked_by_kured)
+    wished.filter(|_| wish.action == Action::Kured).find_map(asked_by_kured)
 }
 
 /// Whether a record is kured's own wish for this boot of the node.
 pub fn is_wish_of_kured(record: &Maintenance, node: &Node) -> bool {
-    record.spec.action == Action::Kured.as_str()
-        && record.spec.trigger == Trigger::Unattended.as_str()
+    record.spec.action == Action::Kured
+        && record.spec.trigger == Trigger::Unattended
         && record.spec.boot_id.as_deref() == Some(node.boot_id.as_str())
         && asked_by_kured(record).is_some()
 }
@@ -227,7 +226,7 @@ fn confirm(wish: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance]) -> an
 }
 
 fn question(wish: &MaintenanceSpec, scope: &Scope, pending: &[Maintenance]) -> String {
-    let strategy = wish.strategy.clone().unwrap_or_else(|| scope.strategy.to_string());
+    let strategy = wish.strategy.clone().unwrap_or(scope.strategy.into());
     let proof = if scope.reboots { "its boot ID must change" } else { "it does not reboot" };
     let mut lines = vec![
         format!("node      {}", wish.node_name),

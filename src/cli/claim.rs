@@ -3,7 +3,6 @@
 use maint_core::api::Phase;
 use maint_core::api::record::Maintenance;
 use maint_core::jiff::Timestamp;
-use maint_core::plan::{parse_time, phase_of};
 
 /// The answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -30,7 +29,7 @@ pub enum Claim {
 pub fn judge(record: &Maintenance, by: &str, boot_id: Option<&str>, now: Timestamp) -> Claim {
     let never = |why: String| Claim::Never { why, taken: false };
     let spec = &record.spec;
-    let phase = phase_of(record);
+    let phase = record.phase();
     if let Some(word) = &spec.claimed {
         if word.by == by {
             let in_time = matches!(phase, Phase::Acting | Phase::Returning);
@@ -54,7 +53,7 @@ pub fn judge(record: &Maintenance, by: &str, boot_id: Option<&str>, now: Timesta
     }
     let Some(intent) = record.status.as_ref().and_then(|status| status.intent.as_ref()) else { return Claim::Wait };
     // A time that cannot be read is no go.
-    if parse_time(Some(&intent.valid_until)).is_none_or(|until| until <= now) || intent.boot_id.is_empty() {
+    if intent.valid_until.instant().is_none_or(|until| until <= now) || intent.boot_id.is_empty() {
         return Claim::Wait;
     }
     match boot_id {

@@ -6,13 +6,12 @@ use std::time::Duration;
 use anyhow::anyhow;
 use clap::Args;
 use maint_core::api::record::{Maintenance, MaintenanceReport, Word};
-use maint_core::api::rights::{Account, Subject, grants};
-use maint_core::api::{Phase, SourceId, UnknownName, names};
+use maint_core::api::{Phase, SourceId, Time, UnknownName, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Fields, Item, Lease, Node, Observation, Source as _};
 use maint_core::jiff::Timestamp;
-use maint_core::plan::{phase_of, stamp};
-use maint_core::report::tame;
+use maint_core::rbac::{Account, Subject, grants};
+use maint_core::text::tame;
 use maint_engine::client::{Exchange, connect, get, install_crypto_provider};
 use maint_engine::drive::{KubeRecords, Records as _};
 use maint_engine::execute::{KubeReports, WriteError};
@@ -280,7 +279,7 @@ impl Session {
     /// As [`Session::list`].
     pub async fn active_of(&self, node: &str) -> anyhow::Result<Vec<Maintenance>> {
         let mut records = self.list(false).await?;
-        records.retain(|record| record.spec.node_name == node && !phase_of(record).is_terminal());
+        records.retain(|record| record.spec.node_name == node && !record.phase().is_terminal());
         Ok(records)
     }
 
@@ -296,7 +295,7 @@ impl Session {
         let mut records = self.list(true).await?;
         let of_node: Vec<String> = records
             .iter()
-            .filter(|record| record.spec.node_name == name && !phase_of(record).is_terminal())
+            .filter(|record| record.spec.node_name == name && !record.phase().is_terminal())
             .map(name_of)
             .collect();
         if !of_node.is_empty() {
@@ -315,10 +314,9 @@ impl Session {
     /// A word for a record. It is never dated before the present phase: a word that looks older is not heard, and
     /// this machine's clock may be behind the leader's.
     pub fn word(&self, by: &str, record: &Maintenance) -> Word {
-        let began =
-            record.status.as_ref().and_then(|status| maint_core::plan::parse_time(status.step_started_at.as_ref()));
+        let began = record.status.as_ref().and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
         let now = self.now();
-        Word { by: by.to_owned(), at: stamp(began.map_or(now, |began| began.max(now))), ..Word::default() }
+        Word { by: by.to_owned(), at: Time::from(began.map_or(now, |began| began.max(now))), ..Word::default() }
     }
 }
 
@@ -329,7 +327,7 @@ pub fn name_of(record: &Maintenance) -> String {
 
 /// `worker2-x7k2m (Draining)`
 pub fn name_and_phase(record: &Maintenance) -> String {
-    format!("{} ({})", name_of(record), phase_of(record))
+    format!("{} ({})", name_of(record), record.phase())
 }
 
 /// What a failed call means to a person, and what helps. A missing object of a known kind is told by the caller, so

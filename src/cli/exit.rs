@@ -1,8 +1,7 @@
 //! Exit codes: what a script can tell apart.
 
+use maint_core::api::Verdict;
 use std::process::ExitCode;
-
-use maint_core::gates::Verdict;
 
 /// The exit codes of every verb. 3, 4, 6 and 7 may pass by waiting.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -91,7 +90,7 @@ pub fn tell(error: &anyhow::Error) -> Exit {
 
 /// An error with its lines, and nothing else in it that steers a terminal: API servers and webhooks put words into it.
 fn tamed(text: &str) -> String {
-    text.split('\n').map(maint_core::report::tame).collect::<Vec<_>>().join("\n")
+    text.split('\n').map(maint_core::text::tame).collect::<Vec<_>>().join("\n")
 }
 
 #[cfg(test)]

@@ -7,7 +7,6 @@ use std::time::Duration;
 use maint_core::api::record::{Maintenance, Word};
 use maint_core::api::{Outcome, Phase};
 use maint_core::jiff::Timestamp;
-use maint_core::plan::phase_of;
 use maint_core::report::{Follow, RunDocument, verdict};
 use maint_engine::drive::Records as _;
 use maint_engine::execute::WriteError;
@@ -189,7 +188,7 @@ impl<'a> Watcher<'a> {
                 Look::Gone => return self.end(Ended::Gone),
                 Look::Unread => {}
                 Look::Record(record) => {
-                    let phase = phase_of(&record);
+                    let phase = record.phase();
                     let held_anew = phase == Phase::Held && !(self.away_from.is_some() && self.is_untouched(&record));
                     if phase.is_terminal() || held_anew {
                         return self.end(Ended::Over(record));
@@ -297,7 +296,7 @@ fn over(session: &Session, common: &Common, record: &Maintenance) -> anyhow::Res
         Output::Json => terminal::json(&RunDocument::new(record, now))?,
     }
     let name = name_of(record);
-    match phase_of(record) {
+    match record.phase() {
         Phase::Succeeded => return Ok(Exit::Fine),
         Phase::Held => terminal::talk(&held(record, &name))?,
         _ => terminal::talk(&format!("the whole story: maint show {name}\n"))?,
@@ -347,7 +346,7 @@ async fn give_up(session: &Session, name: &str, by: &str) -> String {
 }
 
 fn interrupted(name: &str, record: Option<&Maintenance>) -> String {
-    let phase = record.map_or(Phase::Pending, phase_of);
+    let phase = record.map_or(Phase::Pending, Maintenance::phase);
     let mut text = format!("\ninterrupted: only the watching ends, the run goes on\n  look: maint show {name}\n");
     if is_before_commit(phase) {
         let _ = writeln!(text, "  call it off: maint cancel {name}");

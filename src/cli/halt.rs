@@ -7,7 +7,6 @@ use maint_core::api::record::Maintenance;
 use maint_core::api::{Document as _, Halt as HaltDocument, Phase, SourceId, is_over, names};
 use maint_core::facts::Observation;
 use maint_core::jiff::Timestamp;
-use maint_core::plan::phase_of;
 use serde_json::json;
 
 use super::cluster::{Right, Session, Who, explain, is_before_commit, name_and_phase};
@@ -131,7 +130,7 @@ fn halted(halt: &HaltDocument, records: Option<&[Maintenance]>) -> String {
     let end = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until: Timestamp| format!("until {until}"));
     let mut text = format!("halted {end}: nothing starts, no pod is evicted, no reboot is released\n");
     for record in records.into_iter().flatten() {
-        let _ = writeln!(text, "  {}: {}", name_and_phase(record), waits(phase_of(record)));
+        let _ = writeln!(text, "  {}: {}", name_and_phase(record), waits(record.phase()));
     }
     text
 }

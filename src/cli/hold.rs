@@ -6,7 +6,6 @@ use clap::Args;
 use maint_core::api::record::Maintenance;
 use maint_core::api::{Document as _, Hold as HoldDocument, Phase, names};
 use maint_core::facts::Node;
-use maint_core::plan::phase_of;
 use maint_engine::execute::WriteError;
 use serde_json::json;
 
@@ -119,7 +118,7 @@ fn held(node: &str, hold: &HoldDocument, records: Option<&[Maintenance]>) -> Str
     let end = hold.until.map_or_else(|| format!("until `maint release {node}`"), |until| format!("until {until}"));
     let mut text = format!("{node} is on hold {end}: no run of it starts, and its cordon is left alone\n");
     for record in records.into_iter().flatten() {
-        let _ = writeln!(text, "  {}: {}", name_and_phase(record), follows(phase_of(record)));
+        let _ = writeln!(text, "  {}: {}", name_and_phase(record), follows(record.phase()));
     }
     text
 }

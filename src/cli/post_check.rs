@@ -4,12 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
+use maint_core::api::Verdict;
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
-use maint_core::gates::Verdict;
 use maint_core::jiff::SignedDuration;
 use maint_core::post_check::{Asked, Next, PostCheck as Answer, Wait, examine, sources};
-use maint_core::report::{self, Clock as ClockOrigin, Origin, PostCheckReport, Waited, length, tame};
+use maint_core::report::{self, Clock as ClockOrigin, Origin, PostCheckReport, Waited, length};
+use maint_core::text::tame;
 use maint_engine::client::{ClientError, install_crypto_provider};
 use maint_engine::observe::LiveObserver;
 use maint_engine::ports::Wanted;

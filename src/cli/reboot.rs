@@ -58,7 +58,7 @@ impl Reboot {
     ) -> anyhow::Result<Exit> {
         let (node, pending) = self.ask.look(session).await?;
         let action = who_acts(session, self.action, &node, &pending).await?;
-        action.as_str().clone_into(&mut wish.action);
+        wish.action = action.into();
         self.ask.agree(&wish, scope, &pending)?;
         // Not before: at the question Ctrl-C ends everything.
         let interrupts = interrupts()?;

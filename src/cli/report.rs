@@ -2,10 +2,8 @@
 
 use clap::Args;
 use maint_core::api::record::MaintenanceReport;
-use maint_core::api::{Acceptance, ReportKind};
-use maint_core::gates::Verdict;
+use maint_core::api::{Acceptance, ReportKind, Time, Verdict};
 use maint_core::monitor::{acceptance, is_ours, verdict_of};
-use maint_core::plan::stamp;
 use maint_core::report::{ReportDocument, WindowVerdict, report_text};
 
 use super::cluster::{Right, Session, Who, explain, not_now, tell_left_out};
@@ -99,7 +97,7 @@ async fn accept(
     if report.spec.kind != ReportKind::PostCheck.as_str() || verdict_of(report) == Some(Verdict::Clear) {
         return Err(not_now(format!("{name} stops no run: there is nothing to accept")));
     }
-    let word = Acceptance { by, at: stamp(session.now()), reason: reason.to_owned(), round: report.round() };
+    let word = Acceptance { by, at: Time::from(session.now()), reason: reason.to_owned(), round: report.round() };
     let written = session.requests.accept(name, &word).await.map_err(|error| explain(error, Right::ACCEPT))?;
     if acceptance(&written).is_none() {
         return Err(not_now(format!("{name} began anew meanwhile, and is not accepted: look at maint report {name}")));

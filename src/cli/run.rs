@@ -6,8 +6,8 @@ use std::path::Path;
 use std::process::Stdio;
 
 use clap::Args;
-use maint_core::api::Action;
 use maint_core::api::record::{Maintenance, MaintenanceSpec, Word};
+use maint_core::api::{Action, Time};
 use maint_core::config::{Scope, Settings};
 use maint_engine::drive::Records as _;
 use maint_engine::execute::WriteError;
@@ -127,7 +127,7 @@ impl Run {
             Err(error) => (None, format!("the command could not be started: {error}")),
         };
         watcher.tell(&text)?;
-        let at = maint_core::plan::stamp(watcher.session.now());
+        let at = Time::from(watcher.session.now());
         Ok(Word {
             by: by.to_owned(),
             at,

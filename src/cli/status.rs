@@ -75,7 +75,7 @@ async fn odd_records(session: &Session, seen: &Listed<facts::Maintenance>, under
             Item::Malformed(bad) => odd.push(bad.to_string()),
             Item::Good(record) => {
                 let name = &record.metadata.name;
-                let over = !record.in_flight() && record.phase != "Pending";
+                let over = record.phase.effective().is_terminal();
                 if over || understood.iter().any(|one| one.metadata.name.as_ref() == Some(name)) {
                     continue;
                 }

@@ -3,7 +3,7 @@
 use clap::Args;
 use maint_core::api::record::{Maintenance, Word};
 use maint_core::api::{Action, Phase, names};
-use maint_core::plan::{can_abort, can_retry, phase_of};
+use maint_core::plan::{can_abort, can_retry};
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use serde_json::json;
@@ -142,8 +142,8 @@ fn told(common: &Common, name: &str, field: Field, word: &Word, follows: &str) -
 /// What follows from `done`, or why it makes no sense.
 fn done_follows(record: &Maintenance) -> Result<&'static str, String> {
     let spec = &record.spec;
-    let phase = phase_of(record);
-    if spec.action != Action::External.as_str() {
+    let phase = record.phase();
+    if spec.action != Action::External {
         return Err(format!("action `{}` says itself when it is over; nobody's `done` is needed", spec.action));
     }
     if let Some(word) = &spec.action_done {
@@ -167,7 +167,7 @@ fn done_follows(record: &Maintenance) -> Result<&'static str, String> {
 
 /// What follows from `resume`, or why it makes no sense.
 fn resume_follows(record: &Maintenance, accept: bool) -> Result<&'static str, String> {
-    match phase_of(record) {
+    match record.phase() {
         Phase::Held if accept => Ok("heard; it goes on as if green, and the record says so"),
         Phase::Held if can_retry(record) => {
             Ok("the action is retried when the gates pass, unless the node has rebooted")
@@ -180,7 +180,7 @@ fn resume_follows(record: &Maintenance, accept: bool) -> Result<&'static str, St
 
 /// What follows from `cancel`, or why it makes no sense.
 fn cancel_follows(record: &Maintenance, accept: bool) -> Result<&'static str, String> {
-    let phase = phase_of(record);
+    let phase = record.phase();
     let only_held = format!("the run is {phase}: --accept is for held ones");
     match phase {
         Phase::Held if accept => Ok("heard; the node is uncordoned unproven, and the record ends Cancelled"),

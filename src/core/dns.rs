@@ -9,11 +9,11 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use crate::api::after;
 use crate::api::record::{DnsRecord, Maintenance};
 use crate::config::Settings;
 use crate::facts::{EndpointSlice, Facts, Item};
 use crate::gates::DnsSight;
-use crate::plan::{after, phase_of};
 use figures::Figures;
 
 /// Slices that are kept of what a watch tells between two looks; DNS has one for each address family and 100 pods.
@@ -43,7 +43,7 @@ impl Tally {
     /// Counts a whole look of the leader of `term`. The first one goes on from what the record has.
     pub fn looked(&mut self, record: &Maintenance, term: i64, facts: &Facts, settings: &Settings, now: Timestamp) {
         // Until the record has our term the leader before may still add to it.
-        let ours = record.status.as_ref().filter(|status| status.term == term && phase_of(record).is_in_flight());
+        let ours = record.status.as_ref().filter(|status| status.term == term && record.phase().is_in_flight());
         let Some(status) = ours else { return };
         let figures = self.figures.get_or_insert_with(|| Figures::after(status.dns.as_ref(), now));
         let Some(sight) = DnsSight::of(facts, settings, now) else {

@@ -45,7 +45,6 @@ mod target;
 #[cfg(test)]
 pub(crate) mod testing;
 mod upgrades;
-mod verdict;
 mod virtual_machines;
 mod window;
 mod workloads;
@@ -68,7 +67,6 @@ pub use each::Survey;
 pub(crate) use each::renamed;
 pub(crate) use longhorn_volumes::replenishment_ends;
 pub(crate) use static_pods::ready_static_pods;
-pub use verdict::Verdict;
 pub use workloads::daemon_sets_of;
 pub(crate) use workloads::recovery;
 
@@ -117,6 +115,9 @@ pub const GATES: &[GateSpec] = &[
     control_plane::GATE,
     kubelet_reachability::GATE,
 ];
+
+/// The target of gates that ask about no node in particular. No Node can have this name.
+pub(crate) const NO_NODE: &str = "no node";
 
 /// Reasons that any gate can give.
 pub const COMMON_REASONS: &[Reason] = &[

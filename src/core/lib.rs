@@ -22,11 +22,13 @@ pub mod plan;
 pub mod planted;
 pub mod post_check;
 pub mod preview;
+pub mod rbac;
 pub mod report;
 #[cfg(test)]
 mod sample;
+pub mod selector;
 pub mod state;
-mod text;
+pub mod text;
 pub mod windows;
 
 /// The one time library of the workspace; Kubernetes times decode into it too.

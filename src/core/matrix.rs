@@ -3,7 +3,6 @@
 pub mod classify;
 pub mod diagnosis;
 pub mod history;
-pub mod log_pod;
 pub mod pace;
 pub mod pattern;
 #[cfg(test)]

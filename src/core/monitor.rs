@@ -26,7 +26,8 @@ use crate::api::record::{MaintenanceReport, MaintenanceReportStatus};
 use crate::api::{Finding, GateId, Phase, Reason, ReportKind, SourceId};
 use crate::config::Settings;
 use crate::facts::Facts;
-use crate::post_check::{Asked, NO_NODE, ask_gate, sources};
+use crate::gates::NO_NODE;
+use crate::post_check::{Asked, ask_gate, sources};
 
 pub use boots::Proof;
 pub use reports::{acceptance, is_ours, open, verdict_of};
@@ -156,7 +157,7 @@ impl<'a> Input<'a> {
     /// A run moves towards a deadline of its own: what is not whole meanwhile may be its doing, and is its to tell.
     fn a_run_is_at_work(&self) -> bool {
         let halted = || self.control(NO_NODE).is_some_and(|finding| finding.reason == Reason::Halted);
-        self.facts.maintenances.good().any(|run| run.in_flight() && run.phase != Phase::Held.as_str()) && !halted()
+        self.facts.maintenances.good().any(|run| run.in_flight() && run.phase != Phase::Held) && !halted()
     }
 
     /// Halt, and the hold of a node.

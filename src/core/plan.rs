@@ -63,14 +63,12 @@ mod lock;
 mod owned;
 mod pending;
 mod preflight;
-pub mod reports;
 mod returning;
 mod run;
 mod seat;
 mod sentinel;
 mod settle;
 mod taken;
-mod time;
 mod turn;
 mod verify;
 mod wanted;
@@ -93,11 +91,7 @@ pub use failure::{Rejection, can_abort, can_retry};
 pub use incidents::api_lost;
 pub(crate) use kept::finding_of;
 pub(crate) use owned::is_proven;
-pub use owned::owner_of;
-pub use run::phase_of;
 pub use seat::{OwnSeat, abstains};
-pub(crate) use time::after;
-pub use time::{parse_time, stamp};
 pub(crate) use turn::{Place, place_of};
 pub use wanted::{Wanted, wanted, wanted_again};
 
@@ -157,7 +151,7 @@ pub struct Step {
 #[must_use]
 pub fn step(input: &StepInput<'_>) -> Step {
     let mut run = Run::new(input);
-    let phase = phase_of(input.record);
+    let phase = input.record.phase();
     if run.status.term > input.term {
         // A later leader has it: ours is over.
         return run.finish();

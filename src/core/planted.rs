@@ -1,8 +1,20 @@
-//! Planted bugs: wrong versions of our own rules, so that the checks of the simulated cluster can be checked.
+//! Mutants: deliberately wrong versions of maint's rules, which the simulator's invariants must catch.
 //!
-//! Each stands at the one place where its rule lives, as a call of [`is`]. Without the cargo feature `planted`, which no
-//! default and no image build has, that is a constant `false`, and the compiler leaves nothing of it. With the feature
-//! a thread has at most one of them, and none until somebody plants it.
+//! Each is a [`mutant!`](crate::mutant) statement beside the rule that it breaks. Without the Cargo feature `planted`,
+//! which no shipped build has, the statement is dead code. With it, a thread has at most one active mutant.
+
+/// Runs a statement, or gives a variable another value, only while the named mutant is active.
+#[macro_export]
+macro_rules! mutant {
+    ($name:ident => let $variable:ident = $value:expr) => {
+        let $variable = if $crate::planted::is($crate::planted::Bug::$name) { $value } else { $variable };
+    };
+    ($name:ident $(if $condition:expr)? => $statement:expr) => {
+        if $crate::planted::is($crate::planted::Bug::$name) $(&& $condition)? {
+            $statement;
+        }
+    };
+}
 
 macro_rules! bugs {
     ($($variant:ident, $name:literal, $about:literal;)*) => {

@@ -16,11 +16,11 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger};
+use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict};
 use crate::config::custom::CustomGate;
 use crate::config::{Scope, Settings};
 use crate::facts::{Facts, FailureKind, Observation};
-use crate::gates::{Draft, GATES, GateInput, GateSpec, Verdict, custom, replenishment_ends, spec_of};
+use crate::gates::{Draft, GATES, GateInput, GateSpec, NO_NODE, custom, replenishment_ends, spec_of};
 
 pub(crate) use own::some_of;
 pub use wait::{Next, Wait};
@@ -141,9 +141,6 @@ const CAUSES: &[&str] = &[
 
 /// Gates of moment `settle` that say nothing of whether the cluster is whole.
 const LEFT_OUT: &[GateId] = &[GateId::Control, GateId::Kured, GateId::Workloads];
-
-/// The target of gates that ask about no node in particular. No Node can have this name.
-pub(crate) const NO_NODE: &str = "no node";
 
 fn gates() -> impl Iterator<Item = &'static GateSpec> {
     GATES.iter().filter(|gate| gate.moments.contains(&Moment::Settle) && !LEFT_OUT.contains(&gate.id))

@@ -16,11 +16,11 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName};
+use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
 use crate::config::{Scope, Settings};
 use crate::drain::{self, DrainPlan, View};
 use crate::facts::{Facts, Item, Listed, Maintenance, Observation, Source};
-use crate::gates::{self, GateInput, RunContext, Verdict, acts_on_nodes, evaluate, sources_of};
+use crate::gates::{self, GateInput, RunContext, acts_on_nodes, evaluate, sources_of};
 use crate::plan::unattended_action;
 use crate::state::{Since, since_of_wish};
 
@@ -140,7 +140,7 @@ impl Drain {
 pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
     let records = of_node(input, name);
     // One active record a node is the rule; should there be two, the one that is at work counts.
-    let waiting = records.iter().find(|record| record.phase == Phase::Pending.as_str()).copied();
+    let waiting = records.iter().find(|record| record.phase == Phase::Pending).copied();
     let in_flight = records.iter().find(|record| record.in_flight()).map(|record| InFlight::of(record));
     let named = input.scope.or(waiting.map(|record| record.scope.as_str())).filter(|scope| !scope.is_empty());
     let scope = Scope::find(input.settings, named.unwrap_or(Scope::DEFAULT))?;
@@ -149,7 +149,7 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
     let (strategy, strategy_reason) = strategy_of(&scope, wish);
     let acts = acts(input, &scope, wish);
     let trigger = match wish {
-        Some(record) if record.trigger == Trigger::Manual.as_str() => Trigger::Manual,
+        Some(record) if record.trigger == Trigger::Manual => Trigger::Manual,
         _ if input.manual => Trigger::Manual,
         _ => Trigger::Unattended,
     };
@@ -189,15 +189,14 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
 
 /// The records of a node that are not over. What cannot be read is an unknown of the gates.
 fn of_node<'a>(input: &Input<'a>, node: &str) -> Vec<&'a Maintenance> {
-    let active = |record: &&Maintenance| {
-        record.node_name == node && (record.in_flight() || record.phase == Phase::Pending.as_str())
-    };
+    let active =
+        |record: &&Maintenance| record.node_name == node && (record.in_flight() || record.phase == Phase::Pending);
     input.facts.maintenances.good().filter(active).collect()
 }
 
 fn strategy_of(scope: &Scope, wish: Option<&Maintenance>) -> (Strategy, String) {
     // A person may choose more than the scope, never less.
-    let more = wish.and_then(|record| record.strategy.as_deref()) == Some(Strategy::Drain.as_str());
+    let more = wish.is_some_and(|record| record.strategy == Some(Strategy::Drain.into()));
     if more && scope.strategy != Strategy::Drain {
         return (Strategy::Drain, "whoever asked chose more than the scope".to_owned());
     }
@@ -206,7 +205,7 @@ fn strategy_of(scope: &Scope, wish: Option<&Maintenance>) -> (Strategy, String) 
 
 fn acts(input: &Input<'_>, scope: &Scope, wish: Option<&Maintenance>) -> Acts {
     if let Some(record) = wish
-        && let Ok(action) = record.action.parse::<Action>()
+        && let Ok(action) = record.action.get()
     {
         return Acts { action: Some(action), reason: format!("as {} says", record.metadata.name) };
     }

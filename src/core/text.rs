@@ -1,4 +1,6 @@
-//! Text from the cluster, shortened for a message or a record.
+//! Text for messages: counts, durations, lists, and sanitized excerpts of text from the cluster.
+
+use std::fmt::Display;
 
 /// The most characters that one message quotes.
 const EXCERPT_CHARS: usize = 240;
@@ -17,9 +19,90 @@ pub(crate) fn excerpt(text: &str) -> String {
     tail(&words.collect::<Vec<_>>().join(" "), EXCERPT_CHARS)
 }
 
+/// Text from the cluster without anything that steers a terminal: control characters become `\u{..}`.
+#[must_use]
+pub fn tame(text: &str) -> String {
+    text.chars()
+        .flat_map(|c| {
+            // Right-to-left overrides and their like reorder what is read, so they are shown as escapes too.
+            let steers = c.is_control()
+                || matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
+            if steers { c.escape_default().collect::<Vec<_>>() } else { vec![c] }
+        })
+        .collect()
+}
+
+/// FNV-1a, 64 bits: the same in every process and version.
+pub(crate) fn hash(text: &str) -> u64 {
+    text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
+}
+
+/// `one` if the number is 1, otherwise `many`.
+#[must_use]
+pub fn plural<'a>(number: impl Display, one: &'a str, many: &'a str) -> &'a str {
+    if number.to_string() == "1" { one } else { many }
+}
+
+/// A number and a regular noun: `1 pod`, `2 pods`, `3 retries`.
+#[must_use]
+pub fn count(number: impl Display, noun: &str) -> String {
+    let many = match noun.strip_suffix('y') {
+        Some(stem) if !stem.ends_with(['a', 'e', 'o', 'u']) => format!("{stem}ies"),
+        _ if ["s", "x", "ch", "sh"].iter().any(|end| noun.ends_with(end)) => format!("{noun}es"),
+        _ => format!("{noun}s"),
+    };
+    format!("{number} {}", plural(&number, noun, &many))
+}
+
+/// Seconds in their two largest units, as kubectl prints an age: `45s`, `2m32s`, `3h`, `26d4h`. Negative is `0s`.
+#[must_use]
+pub fn duration(seconds: impl TryInto<u64>) -> String {
+    let seconds = seconds.try_into().unwrap_or(0);
+    let (large, unit, small, small_unit) = match seconds {
+        ..60 => (seconds, 's', 0, ' '),
+        60..3_600 => (seconds / 60, 'm', seconds % 60, 's'),
+        3_600..86_400 => (seconds / 3_600, 'h', seconds % 3_600 / 60, 'm'),
+        _ => (seconds / 86_400, 'd', seconds % 86_400 / 3_600, 'h'),
+    };
+    if small == 0 { format!("{large}{unit}") } else { format!("{large}{unit}{small}{small_unit}") }
+}
+
+/// At most `limit` items, and the number of the others: `a, b and 3 more`.
+#[must_use]
+pub fn list(items: impl IntoIterator<Item = impl Display>, limit: usize) -> String {
+    let mut items = items.into_iter();
+    let shown = items.by_ref().take(limit).map(|item| item.to_string()).collect::<Vec<_>>().join(", ");
+    match items.count() {
+        0 => shown,
+        more => format!("{shown} and {more} more"),
+    }
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn text_from_the_cluster_cannot_steer_a_terminal() {
+        assert_eq!(tame("a\u{1b}[2Jb\nc\u{202e}d é"), "a\\u{1b}[2Jb\\nc\\u{202e}d é");
+    }
+
+    #[test]
+    fn counts_agree_with_their_nouns() {
+        let counts = [count(1, "pod"), count(0, "pod"), count(2, "retry"), count(2, "day"), count(11, "address")];
+        assert_eq!(counts, ["1 pod", "0 pods", "2 retries", "2 days", "11 addresses"]);
+    }
+
+    #[test]
+    fn durations_have_at_most_two_units() {
+        let durations = [-5, 59, 60, 152, 3_600, 86_399, 90_000].map(duration);
+        assert_eq!(durations, ["0s", "59s", "1m", "2m32s", "1h", "23h59m", "1d1h"]);
+    }
+
+    #[test]
+    fn a_list_counts_what_it_omits() {
+        assert_eq!([list(["a", "b"], 2), list(["a", "b", "c"], 2)], ["a, b", "a, b and 1 more"]);
+    }
 
     #[test]
     fn a_cut_is_marked_and_keeps_characters_intact() {

@@ -17,11 +17,11 @@ use std::time::Duration;
 
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
+use maint_core::facts::log_pod::{LogPod, Logs};
 use maint_core::facts::{
     EndpointSlice, Facts, KuredPod, Listed, MirrorPod, Observation, PersistentVolume, Pod, Source, SourceSpec, Webhooks,
 };
 use maint_core::gates::follow_up;
-use maint_core::matrix::log_pod::{LogPod, Logs};
 use maint_core::matrix::{Matrix, Probe};
 use maint_core::{kured, network};
 use tokio::sync::Semaphore;

@@ -9,9 +9,9 @@ use std::collections::BTreeSet;
 use std::future::Future;
 
 use maint_core::api::SourceId;
+use maint_core::facts::log_pod::Log;
 use maint_core::facts::{Facts, FailureKind, Item, Source, SourceSpec};
 use maint_core::matrix::classify::Answer;
-use maint_core::matrix::log_pod::Log;
 
 use crate::client::ClientError;
 use crate::runtime::Clock;

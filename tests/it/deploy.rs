@@ -2,7 +2,7 @@
 
 use std::path::PathBuf;
 
-use maint_core::api::rights::{Part, manifest};
+use maint_core::rbac::{Part, manifest};
 use serde_json::Value;
 
 use crate::support::{maint, root};

@@ -127,6 +127,36 @@ fn arrows_point_from_maint_to_core() {
     }
 }
 
+/// The top-level modules of core that a file imports outside its tests.
+fn imports(path: &Path) -> BTreeSet<String> {
+    let reference = regex::Regex::new(r"\bcrate::(\w+)").expect("a pattern");
+    let text = text_of(path);
+    let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
+    code(product).flat_map(|(_, line)| reference.captures_iter(line)).map(|found| found[1].to_owned()).collect()
+}
+
+#[test]
+fn the_modules_of_core_form_no_cycle() {
+    let mut graph: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
+    for path in files("src/core", ".rs") {
+        let name = shown(&path.with_extension(""));
+        let parts: Vec<&str> = name.split('/').skip(2).collect();
+        if !parts.iter().any(|part| ["tests", "testing", "properties"].contains(part)) {
+            graph
+                .entry(parts[0].to_owned())
+                .or_default()
+                .extend(imports(&path).into_iter().filter(|to| to != parts[0]));
+        }
+    }
+    assert!(graph["gates"].contains("facts"), "imports were not recognized");
+    // Remove the modules that import no remaining one. Only a cycle and its dependents stay.
+    for _ in 0..graph.len() {
+        let remaining: BTreeSet<String> = graph.keys().cloned().collect();
+        graph.retain(|_, imports| !imports.is_disjoint(&remaining));
+    }
+    assert!(graph.is_empty(), "these modules import each other: {graph:#?}");
+}
+
 /// Wrong versions of our own rules are for the simulated cluster: nobody gets them who did not ask by name.
 #[test]
 fn no_default_and_no_image_build_has_planted_bugs() {
@@ -146,7 +176,7 @@ fn no_default_and_no_image_build_has_planted_bugs() {
     }
     let bugs = text_of(&root().join("src/core/planted.rs"));
     let names = bugs.lines().filter_map(|line| line.trim().split_once(", \"")).map(|(name, _)| name);
-    let names: Vec<String> = names.map(|name| format!("planted::is(Bug::{name})")).collect();
+    let names: Vec<String> = names.map(|name| format!("mutant!({name} ")).collect();
     assert!(names.len() >= 30, "{names:?}");
     let rules: Vec<String> =
         ["src/core", "src/engine"].iter().flat_map(|below| files(below, ".rs")).map(|path| text_of(&path)).collect();

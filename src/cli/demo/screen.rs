@@ -5,7 +5,8 @@ use std::io::{self, IsTerminal as _};
 
 use maint_core::api::Status;
 use maint_core::jiff::Timestamp;
-use maint_core::report::{Paint, tame};
+use maint_core::report::Paint;
+use maint_core::text::tame;
 use maint_sim::demo::{Audience, Line, Outcome, Story, Voice};
 
 use super::super::interrupt::Interrupts;

@@ -6,7 +6,7 @@ use maint_core::api::UnknownName;
 use maint_core::config::Settings;
 use maint_core::config::custom::CustomGate;
 use maint_core::gates::custom::REASONS;
-use maint_core::report::tame;
+use maint_core::text::tame;
 use serde_json::{Value, json};
 
 use super::super::Failure;

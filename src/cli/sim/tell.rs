@@ -100,7 +100,7 @@ fn night(text: &mut String, outcome: &Outcome) {
 
 fn indented(text: &mut String, story: &str) {
     for line in story.lines().filter(|line| !line.is_empty()) {
-        let _ = writeln!(text, "    {}", maint_core::report::tame(line));
+        let _ = writeln!(text, "    {}", maint_core::text::tame(line));
     }
 }
 

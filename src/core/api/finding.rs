@@ -6,7 +6,7 @@ use serde::Serialize;
 use super::gate::names;
 use super::record::{EvidenceRecord, FindingRecord};
 use super::{GateId, Outlook, Reason};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 names! {
     /// How a gate answered, from best to worst.
@@ -106,8 +106,8 @@ impl Finding {
     /// Whether this answer stops a run (a gate of policy `warn` never does: its status is lowered before).
     #[must_use]
     pub fn stops(&self) -> bool {
+        mutant!(UnknownPasses if self.status == Status::Unknown => return false);
         matches!(self.status, Status::Block | Status::Unknown)
-            && !(self.status == Status::Unknown && planted::is(Bug::UnknownPasses))
     }
 }
 

@@ -65,6 +65,18 @@ macro_rules! names {
             }
         }
 
+        impl From<$type> for $crate::api::Lenient<$type> {
+            fn from(value: $type) -> Self {
+                Self::Known(value)
+            }
+        }
+
+        impl From<$type> for &'static str {
+            fn from(value: $type) -> Self {
+                value.as_str()
+            }
+        }
+
         impl serde::Serialize for $type {
             fn serialize<S: serde::Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
                 serializer.serialize_str(self.as_str())

@@ -68,3 +68,5 @@ pub const LABEL_ETCD: &str = "node-role.kubernetes.io/etcd";
 pub const LABEL_DNS: (&str, &str) = ("k8s-app", "kube-dns");
 /// Label that ties an EndpointSlice to its Service (KEP-752).
 pub const LABEL_SERVICE_NAME: &str = "kubernetes.io/service-name";
+/// The namespace of the pods of probe `pod-log`, equal to the default of `[matrix] pod_log_namespace`.
+pub const POD_LOG: &str = "maint-probe";

@@ -10,6 +10,7 @@ mod dns;
 mod incident;
 mod report;
 
+use crate::api::{Action, Lenient, Phase, Strategy, Time, Trigger};
 use kube_derive::CustomResource;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
@@ -22,6 +23,17 @@ pub use incident::{Incident, IncidentKind};
 pub use report::{
     MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, ReportedRun, SkippedNode, WindowSpan,
 };
+
+/// Seconds from the first try of a message to giving it up, and the age at which one is too old to be begun.
+pub const GIVE_UP_SECONDS: i64 = 24 * 3_600;
+
+impl Maintenance {
+    /// The phase. Without a status it is Pending. A phase that this version does not know counts as Held.
+    #[must_use]
+    pub fn phase(&self) -> Phase {
+        self.status.as_ref().map_or(Phase::Pending, |status| status.phase.effective())
+    }
+}
 
 /// What somebody wants: one maintenance of one node.
 #[derive(CustomResource, Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -57,9 +69,9 @@ pub struct MaintenanceSpec {
     /// Why: a scope of the configuration.
     pub scope: String,
     /// Who makes the node go down: `kured`, `pod` or `external`.
-    pub action: String,
+    pub action: Lenient<Action>,
     /// `manual` or `unattended`.
-    pub trigger: String,
+    pub trigger: Lenient<Trigger>,
     /// Who asked, as far as known.
     #[serde(default)]
     pub requested_by: String,
@@ -71,7 +83,7 @@ pub struct MaintenanceSpec {
     pub boot_id: Option<String>,
     /// A stronger strategy than the scope's, if a person chose one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub strategy: Option<String>,
+    pub strategy: Option<Lenient<Strategy>>,
     /// With action `external`: a program waits to claim the command; otherwise a person acts and says `done`.
     #[serde(default)]
     pub command_waits: bool,
@@ -120,7 +132,7 @@ pub struct Word {
     /// Who.
     pub by: String,
     /// When, RFC 3339 UTC.
-    pub at: String,
+    pub at: Time,
     /// `resume`, `cancel`: go on unproven.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub accept: bool,
@@ -137,7 +149,7 @@ pub struct Word {
 #[serde(rename_all = "camelCase", default)]
 pub struct MaintenanceStatus {
     /// See `Phase`; empty means Pending.
-    pub phase: String,
+    pub phase: Lenient<Phase>,
     /// Generation of the spec that this status has seen.
     pub observed_generation: i64,
     /// Term of the leader that wrote it.
@@ -152,8 +164,8 @@ pub struct MaintenanceStatus {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub config_hash: String,
     /// Frozen at the start: `cordon-only` or `drain`.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub strategy: String,
+    #[serde(skip_serializing_if = "Lenient::is_empty")]
+    pub strategy: Lenient<Strategy>,
     /// Frozen at the start: whether the boot ID must change.
     pub reboots: bool,
     /// Frozen at the start.
@@ -164,30 +176,30 @@ pub struct MaintenanceStatus {
     pub window: Option<WindowRecord>,
     /// When the present phase began, RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub step_started_at: Option<String>,
+    pub step_started_at: Option<Time>,
     /// When it was last held; it stays after the run went on.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub held_at: Option<String>,
+    pub held_at: Option<Time>,
     /// Its deadline, absolute; while settling it is moved on by progress.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub deadline: Option<String>,
+    pub deadline: Option<Time>,
     /// Since when gates hold it up before commit.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub blocked_since: Option<String>,
+    pub blocked_since: Option<Time>,
     /// Since when somebody's halt keeps it still before commit.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub halted_since: Option<String>,
+    pub halted_since: Option<Time>,
     /// What was not whole at the last look while settling; a change of it is progress.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub progress_mark: String,
     /// Since when all is green in the present phase.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub green_since: Option<String>,
+    pub green_since: Option<Time>,
     /// Green sweeps in a row, and the instant of the last one counted.
     pub green_sweeps: i64,
     /// Instant of the last sweep that was counted.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_sweep: Option<String>,
+    pub last_sweep: Option<Time>,
     /// The node before and after.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub node: Option<NodeRecord>,
@@ -199,16 +211,16 @@ pub struct MaintenanceStatus {
     pub kured: Option<KuredRecord>,
     /// When an intent was first written; from then on the act may come late, also after it was called off.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub offered_at: Option<String>,
+    pub offered_at: Option<Time>,
     /// When it was committed.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub committed_at: Option<String>,
+    pub committed_at: Option<Time>,
     /// When the node was seen back.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub returned_at: Option<String>,
+    pub returned_at: Option<Time>,
     /// When our cordon was seen to be off after commit: we took it off, somebody did, or there never was one.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub cordon_off_at: Option<String>,
+    pub cordon_off_at: Option<Time>,
     /// Who accepted the present boot unproven (`resume --accept`), if somebody did.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub accepted_by: String,
@@ -219,8 +231,8 @@ pub struct MaintenanceStatus {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub heard_cancel: Option<Word>,
     /// How BackingOut will end: `Failed` or `Cancelled`.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub ends_as: String,
+    #[serde(skip_serializing_if = "Lenient::is_empty")]
+    pub ends_as: Lenient<Phase>,
     /// And why; `message` may say what it waits for meanwhile.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub ends_because: String,
@@ -288,7 +300,7 @@ pub struct WindowRecord {
     /// Id of the opening, as in `nightly-2026-11-30`: the window and the day on which it opened.
     pub opening: String,
     /// The hard stop, RFC 3339 UTC: a run that is not committed by then is put back.
-    pub ends_at: String,
+    pub ends_at: Time,
 }
 
 /// The node before and after.
@@ -341,9 +353,9 @@ pub struct Intent {
     /// Boot ID that the act replaces; the act is void on any other.
     pub boot_id: String,
     /// When it was decided.
-    pub at: String,
+    pub at: Time,
     /// Until when a program may claim it; renewed only while the gates agree.
-    pub valid_until: String,
+    pub valid_until: Time,
 }
 
 /// What passed between a run and kured. With action `kured` the intent is the grant: kured may take its lock once,
@@ -367,16 +379,16 @@ pub struct KuredRecord {
     pub seen_lock: Option<String>,
     /// Since when the lock no longer names the node although its boot is the same.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub lock_gone_since: Option<String>,
+    pub lock_gone_since: Option<Time>,
     /// A grant that was offered and withdrawn: kured may still act on the `go` that it heard.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub closing: Option<Closing>,
     /// With another action than kured: when our hold of kured's lock was first seen.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub held_since: Option<String>,
+    pub held_since: Option<Time>,
     /// While the wish waits: since when the present leader listens for kured's questions.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub listening_since: Option<String>,
+    pub listening_since: Option<Time>,
     /// The sentinel file that we put on the node, if we did.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub sentinel: Option<Sentinel>,
@@ -393,7 +405,7 @@ const fn is_zero(number: &i64) -> bool {
 pub struct Closing {
     /// When kured's lock was first seen in our hands.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub taken_at: Option<String>,
+    pub taken_at: Option<Time>,
     /// The epoch that kured must have asked in, and been refused in, before the lock is given back.
     pub epoch: i64,
     /// kured's pods on the node as [`KuredRecord::pod`] has them, of the time of the grant: a change proves that the
@@ -412,10 +424,10 @@ pub struct Sentinel {
     /// The file on the node.
     pub path: String,
     /// When we asked for it.
-    pub asked_at: String,
+    pub asked_at: Time,
     /// When it was taken away, or found to be gone.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub removed_at: String,
+    #[serde(skip_serializing_if = "Time::is_empty")]
+    pub removed_at: Time,
 }
 
 /// A finding, kept.
@@ -432,7 +444,7 @@ pub struct FindingRecord {
     pub message: String,
     /// Since when it is so, as far as that is known. RFC 3339 UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub since: Option<String>,
+    pub since: Option<Time>,
     /// What it was seen on, for "no worse than before"; cut.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
     pub evidence: Vec<EvidenceRecord>,
@@ -454,7 +466,7 @@ pub struct OutlookRecord {
     pub heals: String,
     /// When the wait ends that it depends on. RFC 3339 UTC.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub wait_ends: Option<String>,
+    pub wait_ends: Option<Time>,
 }
 
 /// One object's field that led to a finding, kept.
@@ -514,7 +526,7 @@ pub struct ConditionRecord {
     /// A sentence.
     pub message: String,
     /// When the status last changed.
-    pub last_transition_time: String,
+    pub last_transition_time: Time,
     /// Generation that it speaks of.
     pub observed_generation: i64,
 }
@@ -524,9 +536,9 @@ pub struct ConditionRecord {
 #[serde(rename_all = "camelCase")]
 pub struct TimelineEntry {
     /// When.
-    pub at: String,
+    pub at: Time,
     /// Phase that began.
-    pub phase: String,
+    pub phase: Lenient<Phase>,
     /// What.
     pub message: String,
 }
@@ -544,7 +556,7 @@ pub struct OutboxEntry {
     /// The text.
     pub text: String,
     /// When it was queued.
-    pub created_at: String,
+    pub created_at: Time,
     /// Tries so far.
     #[serde(default)]
     pub attempts: i64,
@@ -568,12 +580,12 @@ pub struct PendingDelivery {
     /// Tries so far.
     pub attempts: i64,
     /// The first one, RFC 3339 UTC.
-    pub first_attempt_at: String,
+    pub first_attempt_at: Time,
     /// The last one.
-    pub last_attempt_at: String,
+    pub last_attempt_at: Time,
     /// Not before then; empty when given up.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub next_attempt_at: String,
+    #[serde(default, skip_serializing_if = "Time::is_empty")]
+    pub next_attempt_at: Time,
     /// It is not tried any more.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub given_up: bool,

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 
-use crate::api::rights::POD_LOG;
+use crate::api::names::POD_LOG;
 use crate::matrix::Probe;
 use crate::matrix::pace::LEAST_PERIOD_SECONDS;
 

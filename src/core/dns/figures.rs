@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 
+use crate::api::Time;
 use crate::api::record::{DnsEvent, DnsRecord};
 use crate::facts::{EndpointSlice, Source};
-use crate::plan::{parse_time, stamp};
 
 /// Milliseconds.
 const SECOND: i64 = 1000;
@@ -29,7 +29,7 @@ impl Figures {
     /// Goes on from what a record has. What happened since it was written is not known.
     pub(super) fn after(written: Option<&DnsRecord>, now: Timestamp) -> Self {
         let record = written.cloned().unwrap_or_default();
-        let until = parse_time(record.counted_until.as_ref()).map_or(now, |until| until.min(now));
+        let until = record.counted_until.as_ref().and_then(Time::instant).map_or(now, |until| until.min(now));
         Self { record, until, ready: None, zero: 0, unknown: 0, unwatched: 0, on_trust: 0 }
     }
 
@@ -72,7 +72,7 @@ impl Figures {
     fn event(&mut self, ready: Option<i64>) {
         let DnsRecord { events, events_left_out, .. } = &mut self.record;
         if events.last().is_none_or(|last| last.ready != ready) {
-            events.push(DnsEvent { at: stamp(self.until), ready });
+            events.push(DnsEvent { at: Time::from(self.until), ready });
         }
         if events.len() > 2 * DnsRecord::EVENTS_AT_EACH_END {
             events.remove(DnsRecord::EVENTS_AT_EACH_END);
@@ -89,7 +89,7 @@ impl Figures {
             unknown_seconds: rounded_up(record.unknown_seconds, self.unknown),
             // Rounded down: each renewal of a watch takes a few milliseconds.
             unwatched_seconds: record.unwatched_seconds.saturating_add(self.unwatched / SECOND),
-            counted_until: Some(stamp(self.until)),
+            counted_until: Some(Time::from(self.until)),
             ..record
         }
     }

@@ -101,7 +101,7 @@ const ROWS: &[(&str, &[(i64, Seen)], &str, &str, i64, i64)] = &[
 #[test]
 fn every_second_is_counted_as_what_it_was() {
     let told = |event: &crate::api::record::DnsEvent| {
-        let second = event.at.parse::<Timestamp>().expect("a time").duration_since(now()).as_secs();
+        let second = event.at.instant().expect("a time").duration_since(now()).as_secs();
         format!("{second}:{}", event.ready.map_or("?".to_owned(), |ready| ready.to_string()))
     };
     for (name, script, words, events, changes, unwatched) in ROWS {

@@ -5,7 +5,7 @@ use super::waves::Wave;
 use crate::api::Reason;
 use crate::config::Then;
 use crate::facts::{Item, Listed, Pod};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// What becomes of a pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -143,7 +143,9 @@ pub(super) fn classify(
     }
     let daemon = pod.is_of("DaemonSet");
     let orphan = daemon && daemon_sets.are_without(pod);
-    if daemon && !orphan && !planted::is(Bug::EvictsDaemonSets) {
+    let stays = daemon && !orphan;
+    mutant!(EvictsDaemonSets => let stays = false);
+    if stays {
         return Class::Stays(Stay::DaemonSet);
     }
     let wave = Wave::of(pod, treatment, own_namespace);

@@ -15,7 +15,7 @@ use super::wait::{HeldBy, Wait, Waiting};
 use super::waves::Wave;
 use crate::config::Then;
 use crate::facts::Pod;
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// Seconds after the end of its time from which a pod is called stuck.
 const STUCK_SECONDS: i64 = 60;
@@ -244,12 +244,14 @@ impl<'v, 'a> Lanes<'v, 'a> {
             self.moving_database = database;
         }
         let metadata = &entry.pod.metadata;
+        let grace_seconds = entry.treatment.grace_seconds;
+        mutant!(EvictsWithoutGrace => let grace_seconds = Some(0));
         Ok(Eviction {
             namespace: metadata.namespace.clone(),
             name: metadata.name.clone(),
             uid: metadata.uid.clone(),
             origin: self.origin(entry),
-            grace_seconds: if planted::is(Bug::EvictsWithoutGrace) { Some(0) } else { entry.treatment.grace_seconds },
+            grace_seconds,
             lane: entry.lane.clone(),
             basis: self.basis(entry),
         })

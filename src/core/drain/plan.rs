@@ -2,7 +2,7 @@
 
 mod text;
 
-pub(crate) use text::{count, length};
+pub(crate) use text::length;
 
 use std::collections::BTreeMap;
 

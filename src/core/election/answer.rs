@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::{Action, Answer, InFlight, JITTER_PERCENT, Lost, Observed, Request, Seen, State, Tenure};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 impl State {
     pub(super) fn on_answer(
@@ -86,8 +86,10 @@ impl State {
             // other name: only time tells that nobody works under it.
             Some(seen) => {
                 let released = seen.record.holder.is_empty() && !self.abstains;
-                let (any, never) = (planted::is(Bug::TakesAnyLease), planted::is(Bug::NeverTakesOver));
-                released || any || (!never && unchanged >= self.limits.lease.max(seen.record.duration))
+                mutant!(TakesAnyLease => let released = true);
+                let expired = unchanged >= self.limits.lease.max(seen.record.duration);
+                mutant!(NeverTakesOver => let expired = false);
+                released || expired
             }
         }
     }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::{Fields, Malformed};
+use crate::selector::LabelSelector;
 
 /// The part of `metadata` that gates read.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -226,15 +227,6 @@ impl Condition {
     }
 }
 
-/// `matchLabels` and `matchExpressions`.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct LabelSelector {
-    /// Every label must have this value.
-    pub match_labels: BTreeMap<String, String>,
-    /// Every expression must hold: key, operator, values.
-    pub expressions: Vec<(String, String, Vec<String>)>,
-}
-
 impl LabelSelector {
     /// Reads a selector object.
     ///
@@ -250,20 +242,5 @@ impl LabelSelector {
             expressions.push((expression.str("key")?.to_owned(), operator.to_owned(), expression.strings("values")?));
         }
         Ok(Self { match_labels: selector.string_map("matchLabels")?, expressions })
-    }
-
-    /// Whether labels satisfy it. The empty selector matches everything.
-    #[must_use]
-    pub fn matches(&self, labels: &BTreeMap<String, String>) -> bool {
-        self.match_labels.iter().all(|(key, value)| labels.get(key) == Some(value))
-            && self.expressions.iter().all(|(key, operator, values)| {
-                let value = labels.get(key);
-                match operator.as_str() {
-                    "In" => value.is_some_and(|value| values.contains(value)),
-                    "NotIn" => value.is_none_or(|value| !values.contains(value)),
-                    "Exists" => value.is_some(),
-                    _ => value.is_none(),
-                }
-            })
     }
 }

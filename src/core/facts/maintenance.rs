@@ -6,8 +6,7 @@ use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Fields, Malformed, Metadata};
-use crate::api::{ReportKind, SourceId, names};
-use crate::gates::Verdict;
+use crate::api::{Action, Lenient, Phase, ReportKind, SourceId, Strategy, Trigger, Verdict, names};
 
 /// A record of maintaining one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,19 +16,19 @@ pub struct Maintenance {
     /// `spec.nodeName`
     pub node_name: String,
     /// `status.phase`; no status means Pending, since creating a record drops it.
-    pub phase: String,
+    pub phase: Lenient<Phase>,
     /// `status.window.opening`: the opening of a window that an unattended run began in.
     pub opening: Option<String>,
     /// `metadata.creationTimestamp`, the age of the wish; none in a dump that was made without it.
     pub created: Option<Timestamp>,
     /// `spec.trigger`: `manual` or `unattended`.
-    pub trigger: String,
+    pub trigger: Lenient<Trigger>,
     /// `spec.scope`: why.
     pub scope: String,
     /// `spec.action`: who makes the node go down.
-    pub action: String,
+    pub action: Lenient<Action>,
     /// `spec.strategy`: a stronger one than the scope's, if a person chose one.
-    pub strategy: Option<String>,
+    pub strategy: Option<Lenient<Strategy>>,
     /// Whether gates stop it (`status.blockedSince` is set): it is not its turn that it waits for.
     pub blocked: bool,
     /// `status.outcome`: why it ended or waits; empty where it does not say.
@@ -56,7 +55,7 @@ impl Maintenance {
     /// a phase that this version does not know is taken for one that is.
     #[must_use]
     pub fn in_flight(&self) -> bool {
-        !matches!(self.phase.as_str(), "Pending" | "Succeeded" | "Failed" | "Cancelled")
+        self.phase.get().ok().is_none_or(Phase::is_in_flight)
     }
 }
 
@@ -88,10 +87,10 @@ impl Source for Maintenance {
             metadata: Metadata::of(root)?,
             node_name: spec.str("nodeName")?.to_owned(),
             created: root.object("metadata")?.optional_time("creationTimestamp")?,
-            trigger: spec.optional_str("trigger")?.unwrap_or_default().to_owned(),
+            trigger: spec.optional_str("trigger")?.unwrap_or_default().into(),
             scope: spec.optional_str("scope")?.unwrap_or_default().to_owned(),
-            action: spec.optional_str("action")?.unwrap_or_default().to_owned(),
-            strategy: spec.optional_str("strategy")?.map(str::to_owned),
+            action: spec.optional_str("action")?.unwrap_or_default().into(),
+            strategy: spec.optional_str("strategy")?.map(Lenient::from),
             blocked: time("blockedSince")?.is_some(),
             outcome: text("outcome")?.unwrap_or_default().to_owned(),
             step_started: time("stepStartedAt")?,
@@ -101,7 +100,7 @@ impl Source for Maintenance {
                 .iter()
                 .map(|one| one.str("namespace").map(str::to_owned))
                 .collect::<Result<_, _>>()?,
-            phase: phase.unwrap_or("Pending").to_owned(),
+            phase: phase.unwrap_or("Pending").into(),
             opening: opening.map(str::to_owned),
         })
     }

@@ -2,7 +2,7 @@
 
 use super::source::{Namespaces, Source, SourceSpec};
 use super::{Condition, Fields, Malformed, Metadata, Resources};
-use crate::api::{SourceId, names};
+use crate::api::{Document, Owner, SourceId, names};
 
 /// A Node.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -54,6 +54,12 @@ pub struct Taint {
 }
 
 impl Node {
+    /// The owner annotation, if it is present and valid.
+    #[must_use]
+    pub fn owner(&self) -> Option<Owner> {
+        self.metadata.annotations.get(names::ANNOTATION_OWNER).and_then(|text| Owner::parse(text).ok())
+    }
+
     /// Taint that accompanies `spec.unschedulable` (node lifecycle controller).
     pub const UNSCHEDULABLE_TAINT: &'static str = "node.kubernetes.io/unschedulable";
 

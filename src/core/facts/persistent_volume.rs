@@ -1,8 +1,9 @@
 //! PersistentVolumes: which of them only some nodes can mount.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, LabelSelector, Malformed};
+use super::{Fields, Malformed};
 use crate::api::SourceId;
+use crate::selector::LabelSelector;
 
 /// A PersistentVolume.
 #[derive(Debug, Clone, PartialEq, Eq)]

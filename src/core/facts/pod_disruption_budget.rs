@@ -1,8 +1,9 @@
 //! PodDisruptionBudgets of all namespaces: what a drain may take, and what can hold the floor of CoreDNS.
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, LabelSelector, Malformed, Metadata, OwnerReference, TriState};
+use super::{Condition, Fields, Malformed, Metadata, OwnerReference, TriState};
 use crate::api::SourceId;
+use crate::selector::LabelSelector;
 
 /// A PodDisruptionBudget.
 #[derive(Debug, Clone, PartialEq, Eq)]

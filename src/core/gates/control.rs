@@ -9,15 +9,15 @@
 //! plays no part: after a power cut clocks are the last thing to rest on.
 
 use super::reading::{document, in_flight, installed, required};
-use super::{Draft, GateInput, GateSpec, Verdict};
+use super::{Draft, GateInput, GateSpec};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::{
     Evidence, Finding, GateId, Halt, Heals, Hold, Moment, Policy, Proven, Reason, ReportKind, SourceId, Status,
-    Trigger, is_over,
+    Trigger, Verdict, is_over,
 };
 use crate::config::Mode;
 use crate::facts::{Maintenance, MaintenanceReport, Node};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -81,7 +81,8 @@ fn halted<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let object = format!("ConfigMap {namespace}/{CONTROL_CONFIG_MAP}");
     let field = format!("data.{CONTROL_HALT_KEY}");
     let Some(halt) = document::<Halt>(draft, &object, &field, text) else { return };
-    if is_over(halt.until, input.now) || planted::is(Bug::IgnoresHalt) {
+    mutant!(IgnoresHalt => return);
+    if is_over(halt.until, input.now) {
         return;
     }
     let end = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until| format!("until {until}"));

@@ -12,7 +12,7 @@ use super::{Draft, GateInput, nodes};
 use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status};
 use crate::facts::{Deployment, EndpointSlice, Lease, Metadata, Node, Pod, Service, TriState};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// One ready endpoint, once for both address families.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -214,11 +214,11 @@ fn found_pod(pod: &Pod) -> Found<'_> {
 fn found_endpoints(slice: &EndpointSlice) -> impl Iterator<Item = Found<'_>> {
     slice.endpoints.iter().map(|endpoint| {
         let fault = match (endpoint.terminating, endpoint.ready) {
-            (true, _) if planted::is(Bug::CountsTerminating) => None,
             (true, _) => Some("terminating".to_owned()),
             (false, false) => Some("not ready".to_owned()),
             (false, true) => None,
         };
+        mutant!(CountsTerminating => let fault = fault.filter(|_| !endpoint.terminating));
         Found {
             uid: endpoint.target_uid.as_deref(),
             name: endpoint.target_name.as_deref(),

@@ -6,7 +6,7 @@ use super::GateInput;
 use crate::api::{Evidence, Finding, GateId, Heals, Outlook, Reason, SourceId, Status};
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
 use crate::matrix::time_for;
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// What a source says to a gate.
 #[derive(Debug)]
@@ -92,10 +92,10 @@ impl<'a> Draft<'a> {
                 return Read::Unreadable;
             }
         }
+        mutant!(FailedIsAbsent if matches!(observation, Observation::Failed { .. }) => return Read::Absent);
         match observation {
             Observation::NotAsked => Read::NotAsked,
             Observation::Absent { .. } => Read::Absent,
-            Observation::Failed { .. } if planted::is(Bug::FailedIsAbsent) => Read::Absent,
             Observation::Known { value, .. } => Read::Known(value),
             Observation::Failed { kind, detail, .. } => {
                 self.unknown(

@@ -10,7 +10,7 @@ use super::listing::Listing;
 use super::{Draft, GateInput, flight, nodes};
 use crate::api::{Evidence, Moment, Reason, Status};
 use crate::facts::{Lease, Node, Pod, TriState};
-use crate::planted::{self, Bug};
+use crate::mutant;
 use members::{Member, Signal};
 
 pub(super) use members::{has_voter_condition, is_marked};
@@ -36,9 +36,7 @@ pub(super) fn judge<'a>(
     nodes: &Listing<'a, Node>,
     leases: &Listing<'a, Lease>,
 ) -> Option<String> {
-    if planted::is(Bug::IgnoresQuorum) {
-        return None;
-    }
+    mutant!(IgnoresQuorum => return None);
     let Some(members) = members::find(draft, input, nodes) else { return Some(String::new()) };
     if members.is_empty() {
         return members::explain_absence(draft, input, nodes);
@@ -111,7 +109,8 @@ fn quorum<'a>(
 /// Members are taken one at a time, whatever the limits say (k3s#2281): one in flight may be gone any moment.
 fn in_flight(draft: &mut Draft<'_>, member: &Node, away: &BTreeSet<&str>) -> bool {
     let name = member.metadata.name.as_str();
-    let found = away.contains(name) && !planted::is(Bug::StartsTwo);
+    let found = away.contains(name);
+    mutant!(StartsTwo => let found = false);
     if found {
         let evidence = Evidence::new(format!("Node {name}"), "maintenance", "in flight", "none on an etcd member");
         draft.block(Reason::EtcdQuorumAtRisk, format!("etcd member {name} is in maintenance by another run"), evidence);

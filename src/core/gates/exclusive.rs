@@ -21,7 +21,7 @@ use crate::facts::{DaemonSet, Maintenance, Node};
 use crate::kured::hold::{is_of, owner_of};
 use crate::kured::lock::{Entry, Format, Lock, MANUAL};
 use crate::kured::lock_annotations;
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -78,7 +78,11 @@ fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &
     {
         let record = format!("Maintenance {}", run.metadata.name);
         let message = format!("the cluster has not recovered from the maintenance of {node} ({record})");
-        draft.block(Reason::TooManyUnavailable, message, Evidence::new(record, "status.phase", &run.phase, "ended"));
+        draft.block(
+            Reason::TooManyUnavailable,
+            message,
+            Evidence::new(record, "status.phase", run.phase.as_str(), "ended"),
+        );
     }
 }
 
@@ -107,7 +111,9 @@ fn unavailable<'a>(
             note(&mut found, name, node.is_control_plane(), "NotReady".to_owned(), since, evidence);
         }
         let object = format!("Node {name}");
-        if node.is_cordoned() && !planted::is(Bug::CountsNoCordons) {
+        let cordoned = node.is_cordoned();
+        mutant!(CountsNoCordons => let cordoned = false);
+        if cordoned {
             let by = node.unschedulable_manager.as_ref().map_or_else(String::new, |by| format!(" by {by}"));
             let field = if node.unschedulable { "spec.unschedulable" } else { "spec.taints" };
             let seen = if node.unschedulable { format!("true{by}") } else { Node::UNSCHEDULABLE_TAINT.to_owned() };
@@ -127,7 +133,7 @@ fn unavailable<'a>(
             continue;
         }
         let record = format!("Maintenance {}", run.metadata.name);
-        let evidence = Evidence::new(&record, "status.phase", &run.phase, "ended");
+        let evidence = Evidence::new(&record, "status.phase", run.phase.as_str(), "ended");
         let why = format!("in flight ({record}, {})", run.phase);
         note(&mut found, name, control_plane, why, None, evidence);
     }
@@ -150,10 +156,11 @@ fn note<'a>(
 fn judge_count(input: &GateInput<'_>, draft: &mut Draft<'_>, all: &[&Node], unavailable: &BTreeMap<&str, Unavailable>) {
     let limit = input.settings.limits.max_unavailable;
     let count = u32::try_from(unavailable.len()).unwrap_or(u32::MAX);
-    let limit = if planted::is(Bug::StartsTwo) { u32::MAX } else { limit };
+    mutant!(StartsTwo => let limit = u32::MAX);
     // A target that is not in the list is judged as strictly as a control-plane node.
     let target = all.iter().find(|node| node.metadata.name == input.target);
-    let strict = target.is_none_or(|node| node.is_control_plane()) && !planted::is(Bug::StartsTwo);
+    let strict = target.is_none_or(|node| node.is_control_plane());
+    mutant!(StartsTwo => let strict = false);
     let servers: Vec<&&str> = unavailable.iter().filter(|(_, one)| one.control_plane).map(|(name, _)| name).collect();
     let named = |names: &mut dyn Iterator<Item = String>| names.take(5).collect::<Vec<_>>().join("; ");
     let mut described = unavailable.iter().map(|(name, one)| format!("{name} is {}", one.why.join(" and ")));

@@ -15,10 +15,10 @@ use jiff::SignedDuration;
 
 use super::reading::installed;
 use super::{Draft, GateInput, GateSpec, HardStop, clocks};
-use crate::api::{Evidence, Finding, GateId, Heals, Moment, Policy, Reason, SourceId, Status, Trigger};
+use crate::api::{Evidence, Finding, GateId, Heals, Moment, Phase, Policy, Reason, SourceId, Status, Trigger};
 use crate::config::{Mode, Zone};
 use crate::facts::Maintenance;
-use crate::planted::{self, Bug};
+use crate::mutant;
 use crate::windows::{self, Closed, Open, Opening, WindowState, told};
 
 /// The row of this gate.
@@ -73,8 +73,8 @@ fn no_window(input: &GateInput<'_>, draft: &mut Draft<'_>) -> String {
 fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
     let expected = SignedDuration::from_secs(input.settings.expected_duration_seconds);
     match windows::state(&input.settings.windows, expected, input.now) {
-        WindowState::Closed(_) if planted::is(Bug::StartsAnytime) => String::new(),
         WindowState::Closed(closed) => {
+            mutant!(StartsAnytime => return String::new());
             outside(draft, &closed);
             String::new()
         }
@@ -115,7 +115,8 @@ fn outside(draft: &mut Draft<'_>, closed: &Closed) {
 }
 
 fn room(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
-    if input.now <= open.latest_start || planted::is(Bug::IgnoresRoom) {
+    mutant!(IgnoresRoom => return);
+    if input.now <= open.latest_start {
         return;
     }
     let zone = &open.opening.zone;
@@ -160,8 +161,8 @@ fn went_wrong(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, of_opening
     for record in of_opening {
         let object = format!("Maintenance {}", record.metadata.name);
         let outcome = if record.outcome.is_empty() { String::new() } else { format!(" ({})", record.outcome) };
-        let stopped = match record.phase.as_str() {
-            "Failed" | "Held" => Some(format!("{}{outcome}", record.phase)),
+        let stopped = match record.phase.get() {
+            Ok(Phase::Failed | Phase::Held) => Some(format!("{}{outcome}", record.phase)),
             _ if record.held_at.is_some() => Some("held for a while".to_owned()),
             _ => None,
         };
@@ -172,9 +173,10 @@ fn went_wrong(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, of_opening
             );
             let evidence = Evidence::new(&object, "status.phase", what, "no run of this window that went wrong");
             draft.add(Status::Block, Reason::WindowStopped, message, record.held_at, vec![evidence]);
-        } else if record.node_name == input.target && record.phase == "Cancelled" {
+        } else if record.node_name == input.target && record.phase == Phase::Cancelled {
             let message = format!("{object} of {id} ended without success{outcome}: the next try is the next window");
-            let evidence = Evidence::new(&object, "status.phase", &record.phase, "no earlier try in this window");
+            let evidence =
+                Evidence::new(&object, "status.phase", record.phase.as_str(), "no earlier try in this window");
             draft.add(Status::Block, Reason::WindowTried, message, None, vec![evidence]);
         }
     }
@@ -186,8 +188,9 @@ fn hard_stop(input: &GateInput<'_>, draft: &mut Draft<'_>, stop: &HardStop) -> S
     let window = input.settings.windows.iter().find(|window| named(&window.name));
     let zone = window.map_or(Zone::UTC, |window| window.zone.clone());
     let opening = &stop.opening;
+    mutant!(IgnoresHardStop => return String::new());
     match stop.at {
-        Some(at) if input.now < at || planted::is(Bug::IgnoresHardStop) => {
+        Some(at) if input.now < at => {
             format!("the hard stop of {opening} is {}", told(at, &zone))
         }
         Some(at) => {

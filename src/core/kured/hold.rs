@@ -7,7 +7,7 @@ use serde_json::{Map, Value};
 
 use super::Place;
 use super::lock::{Entry, Format, Lock, LockError};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// What the names of our entries begin with. No node is called so: `:` is not allowed in their names.
 const PREFIX: &str = "maint:";
@@ -83,10 +83,11 @@ pub fn take(place: &Place, node: &str, maintenance: &str, now: Timestamp) -> Res
                 Err(NotNow::Format { format: lock.format, concurrency: place.concurrency })
             }
             Some(lock) if ours(&lock) > 0 => Ok(None),
-            Some(lock) if lock.entries.is_empty() || planted::is(Bug::OverwritesLock) => {
-                Ok(Some(entry(node, maintenance, now, None).to_string()))
+            Some(lock) if lock.entries.is_empty() => Ok(Some(entry(node, maintenance, now, None).to_string())),
+            Some(lock) => {
+                mutant!(OverwritesLock => return Ok(Some(entry(node, maintenance, now, None).to_string())));
+                Err(NotNow::HeldBy(lock.entries.first().map(|one| one.node_id.clone()).unwrap_or_default()))
             }
-            Some(lock) => Err(NotNow::HeldBy(lock.entries.first().map(|one| one.node_id.clone()).unwrap_or_default())),
             None => Ok(Some(entry(node, maintenance, now, None).to_string())),
         };
     }

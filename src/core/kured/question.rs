@@ -16,8 +16,7 @@ use crate::api::record::{Maintenance, MaintenanceStatus};
 use crate::api::{Action, Asked, Document as _, Halt, Hold, Phase, Status, Trigger, is_over};
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Listed, Node, Observation};
-use crate::plan::{owner_of, parse_time, phase_of};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// A grant must be valid for so long beyond now: the answer is on its way for a moment.
 const MARGIN: SignedDuration = SignedDuration::from_secs(2);
@@ -48,9 +47,9 @@ pub struct Question<'a> {
 /// [`after_alerts`].
 #[must_use]
 pub fn answer(question: &Question<'_>) -> Answer {
+    mutant!(GoWithoutGrant => return Answer::Go);
     match judge(question) {
         Ok(()) => Answer::Go,
-        Err(_) if planted::is(Bug::GoWithoutGrant) => Answer::Go,
         Err(answer) => answer,
     }
 }
@@ -87,7 +86,7 @@ pub fn node_of<'a>(facts: &'a Facts, name: &str) -> Result<Option<&'a Node>, Ans
 
 /// The records of the node that have not ended.
 pub fn active(records: &[Maintenance]) -> impl Iterator<Item = &Maintenance> {
-    records.iter().filter(|record| !phase_of(record).is_terminal())
+    records.iter().filter(|record| !record.phase().is_terminal())
 }
 
 /// The records of the node that a question of kured says something to: those that have not ended, and those that ended
@@ -100,7 +99,7 @@ pub fn listening(records: &[Maintenance]) -> impl Iterator<Item = &Maintenance> 
 #[must_use]
 pub fn listens(record: &Maintenance) -> bool {
     let kured = record.status.as_ref().and_then(|status| status.kured.as_ref());
-    !phase_of(record).is_terminal() || kured.is_some_and(|kured| kured.closing.is_some())
+    !record.phase().is_terminal() || kured.is_some_and(|kured| kured.closing.is_some())
 }
 
 fn judge(question: &Question<'_>) -> Result<(), Answer> {
@@ -127,11 +126,11 @@ fn judge(question: &Question<'_>) -> Result<(), Answer> {
     };
     mode(question, Some(record))?;
     said(record)?;
-    if record.spec.action.parse() != Ok(Action::Kured) {
+    if record.spec.action != Action::Kured {
         return Err(Answer::no(format!("{name} is being maintained by action {}", record.spec.action)));
     }
     let status = record.status.clone().unwrap_or_default();
-    if phase_of(record) != Phase::Acting {
+    if record.phase() != Phase::Acting {
         return Err(waits(name, record, &status));
     }
     granted(question, record, &status, node)?;
@@ -180,7 +179,7 @@ fn held_back(question: &Question<'_>, node: &Node) -> Result<(), Answer> {
 
 /// Modes bind what nobody asked for; a person's run goes on in any.
 fn mode(question: &Question<'_>, record: Option<&Maintenance>) -> Result<(), Answer> {
-    if record.is_some_and(|record| record.spec.trigger.parse() == Ok(Trigger::Manual)) {
+    if record.is_some_and(|record| record.spec.trigger == Trigger::Manual) {
         return Ok(());
     }
     match (question.mode, record) {
@@ -197,7 +196,7 @@ fn mode(question: &Question<'_>, record: Option<&Maintenance>) -> Result<(), Ans
 /// What somebody said in the record, whether the leader has heard it or not.
 fn said(record: &Maintenance) -> Result<(), Answer> {
     let node = &record.spec.node_name;
-    if phase_of(record).is_committed() {
+    if record.phase().is_committed() {
         return Ok(());
     }
     if let Some(word) = &record.spec.cancel {
@@ -215,7 +214,7 @@ fn said(record: &Maintenance) -> Result<(), Answer> {
 /// Why a run that is not about to act says no.
 fn waits(node: &str, record: &Maintenance, status: &MaintenanceStatus) -> Answer {
     let name = record.metadata.name.as_deref().unwrap_or_default();
-    let phase = phase_of(record);
+    let phase = record.phase();
     let by = finding(status).or_else(|| Some(status.message.clone()).filter(|message| !message.is_empty()));
     match phase {
         Phase::Pending => {
@@ -269,7 +268,7 @@ fn granted(
             None => format!("{name} is drained, waits for its go"),
         }));
     };
-    let Some(until) = parse_time(Some(&intent.valid_until)) else {
+    let Some(until) = intent.valid_until.instant() else {
         return Err(Answer::trouble(format!("{name}: status.intent.validUntil is `{}`, no time", intent.valid_until)));
     };
     if until.duration_since(now) <= MARGIN {
@@ -290,7 +289,7 @@ fn granted(
     if status.node.as_ref().is_none_or(|known| known.uid != node.metadata.uid) {
         return Err(Answer::no(format!("{name} is another node than when its run began")));
     }
-    let marked = !uid.is_empty() && owner_of(node).is_some_and(|owner| owner.maintenance == uid);
+    let marked = !uid.is_empty() && node.owner().is_some_and(|owner| owner.maintenance == uid);
     if !(node.unschedulable && marked) {
         return Err(Answer::no(format!("{name} is not cordoned by its run any more")));
     }

@@ -11,10 +11,9 @@ use super::answer::{Answer, GO};
 use super::{Places, places, question};
 use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_KURED_IN_PROGRESS};
 use crate::api::record::{Maintenance, MaintenanceSpec};
-use crate::api::{Action, Asked, Document as _, QuestionSource, Trigger};
+use crate::api::{Action, Asked, Document as _, QuestionSource, Time, Trigger};
 use crate::config::Scope;
 use crate::facts::{Facts, Item, Node, Observation, Pod};
-use crate::plan::parse_time;
 
 /// Who asks, in records.
 pub const REQUESTED_BY: &str = "kured";
@@ -107,8 +106,8 @@ pub fn record(
     let spec = MaintenanceSpec {
         node_name: node.metadata.name.clone(),
         scope: Scope::DEFAULT.to_owned(),
-        action: action.as_str().to_owned(),
-        trigger: Trigger::Unattended.as_str().to_owned(),
+        action: action.into(),
+        trigger: Trigger::Unattended.into(),
         requested_by: by.to_owned(),
         reason: why.to_owned(),
         boot_id: Some(boot.to_owned()),
@@ -141,11 +140,11 @@ fn name(node: &str, boot: &str, tried: usize, records: &[Maintenance]) -> Option
 /// first question of kured itself in an epoch, and for a refusal after a go.
 #[must_use]
 pub fn asked(record: &Maintenance, answer: &Answer, source: QuestionSource, now: Timestamp) -> Option<Asked> {
-    if !question::listens(record) || record.spec.action.parse() != Ok(Action::Kured) {
+    if !question::listens(record) || record.spec.action != Action::Kured {
         return None;
     }
     let epoch = record.status.as_ref().and_then(|status| status.kured.as_ref()).map_or(0, |kured| kured.ask_epoch);
-    let at = parse_time(Some(&crate::plan::stamp(now))).unwrap_or(now);
+    let at = Time::from(now).instant().unwrap_or(now);
     let asked = Asked { at, answer: answer.word(), epoch, source };
     let written = record.metadata.annotations.as_ref().and_then(|all| all.get(ANNOTATION_ASKED));
     let Some(before) = written.and_then(|text| Asked::parse(text).ok()) else { return Some(asked) };

@@ -374,11 +374,7 @@ fn connect_again(node: &str) -> String {
 }
 
 fn some_of(names: &[&str]) -> String {
-    let shown = names.iter().take(SHOWN).copied().collect::<Vec<_>>().join(", ");
-    match names.len().saturating_sub(SHOWN) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
-    }
+    crate::text::list(names, SHOWN)
 }
 
 #[cfg(test)]

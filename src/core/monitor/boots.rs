@@ -5,12 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::{Input, reports};
-use crate::api::ReportKind;
+use crate::api::{ReportKind, Verdict};
 use crate::facts::Node;
-use crate::gates::Verdict;
-use crate::plan::{is_proven, parse_time};
-use crate::post_check::NO_NODE;
-use crate::report::events::hash;
+use crate::gates::NO_NODE;
+use crate::plan::is_proven;
+use crate::text::hash;
 
 /// Boots of one report, 24 bytes each; the next post-check takes the rest.
 pub(super) const MAX_BOOTS: usize = 8_000;
@@ -68,7 +67,7 @@ pub(super) fn proofs(input: &Input<'_>) -> Vec<Proof> {
     let mut proven: BTreeMap<&str, Timestamp> = BTreeMap::new();
     for status in reports::of_kind(input.reports, ReportKind::PostCheck).filter_map(|report| report.status.as_ref()) {
         if let (Ok(Verdict::Clear), Some(check)) = (status.verdict.parse(), &status.check) {
-            let at = parse_time(Some(&status.made_at)).unwrap_or(input.now);
+            let at = status.made_at.instant().unwrap_or(input.now);
             proven.extend(check.boots.iter().map(|boot| (boot.as_str(), at)));
         }
     }

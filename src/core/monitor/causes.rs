@@ -8,11 +8,11 @@ use super::away::Away;
 use super::boots::Boots;
 use super::{Input, reports};
 use crate::api::names::ANNOTATION_PROVEN;
-use crate::api::{Phase, ReportKind};
+use crate::api::{Phase, ReportKind, after};
 use crate::facts::Node;
 use crate::gates::nodes::is_ignored;
 use crate::matrix::Readiness;
-use crate::plan::{after, is_proven};
+use crate::plan::is_proven;
 use crate::post_check::some_of;
 
 /// Nodes and records are read side by side: for so many seconds a record may show a success whose proof the node does
@@ -107,7 +107,7 @@ pub(super) fn find<'a>(input: &Input<'a>, away: &mut Away) -> Causes<'a> {
 
 /// When a run last succeeded, by node.
 fn successes<'a>(input: &Input<'a>) -> BTreeMap<&'a str, Timestamp> {
-    let runs = input.facts.maintenances.good().filter(|run| run.phase == Phase::Succeeded.as_str());
+    let runs = input.facts.maintenances.good().filter(|run| run.phase == Phase::Succeeded);
     let mut ends: Vec<_> = runs.filter_map(|run| Some((run.node_name.as_str(), run.step_started?))).collect();
     ends.sort_unstable();
     ends.into_iter().collect()

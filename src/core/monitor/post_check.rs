@@ -7,10 +7,8 @@ use super::causes::Causes;
 use super::reports::{self, Update, acceptance, is_red};
 use super::{Input, sweep};
 use crate::api::record::{EvidenceRecord, FindingRecord, OutlookRecord};
-use crate::api::{CheckRecord, GateId, Heals, MessageKind, Policy, ReportKind};
-use crate::gates::Verdict;
+use crate::api::{CheckRecord, GateId, Heals, MessageKind, Policy, ReportKind, Time, Verdict, after};
 use crate::gates::nodes::is_ignored;
-use crate::plan::{after, parse_time, stamp};
 use crate::post_check::{Asked, Line, PostCheck, examine};
 
 /// Pieces of evidence that a report keeps of each line.
@@ -57,7 +55,7 @@ fn begin(input: &Input<'_>, causes: &Causes<'_>, update: &mut Update, before: Op
     check.boots = nodes.into_iter().map(digest).collect();
     // A node that boots again and again must not put off the message.
     if is_red(status) || check.deadline.is_none() {
-        check.deadline = Some(stamp(after(input.now, input.settings.monitor.post_check_timeout_seconds)));
+        check.deadline = Some(Time::from(after(input.now, input.settings.monitor.post_check_timeout_seconds)));
     }
     // People have to learn that it stops runs from now on.
     if acceptance(report).is_some() || was_routine {
@@ -114,7 +112,7 @@ fn not_whole(input: &Input<'_>, update: &mut Update, check: &mut CheckRecord, ve
     let faults: Vec<&FindingRecord> = all.iter().filter(|finding| finding.stops()).collect();
     let worst = faults.first().map_or_else(String::new, |fault| format!("{} ({})", fault.gate, fault.reason));
     let was_red = is_red(&update.1);
-    let is_late = parse_time(check.deadline.as_ref()).is_none_or(|deadline| input.now >= deadline);
+    let is_late = check.deadline.as_ref().and_then(Time::instant).is_none_or(|deadline| input.now >= deadline);
     if !was_red && (!is_late || input.a_run_is_at_work()) {
         update.1.message = format!("post-check ({}): waits for {worst}", check.cause);
         return;
@@ -139,13 +137,13 @@ fn kept(line: &Line) -> FindingRecord {
         status: line.status.to_string(),
         reason: line.reason.to_string(),
         message: line.message.clone(),
-        since: line.since.map(stamp),
+        since: line.since.map(Time::from),
         evidence: line.evidence.iter().take(EVIDENCE).map(EvidenceRecord::from).collect(),
         evidence_left_out: i64::try_from(left_out).ok().filter(|count| *count > 0),
         outlook: line.until.map(|until| OutlookRecord {
             needs: "the end of the wait".to_owned(),
             heals: Heals::Yes.to_string(),
-            wait_ends: Some(stamp(until)),
+            wait_ends: Some(Time::from(until)),
         }),
     }
 }

@@ -2,13 +2,10 @@
 
 use super::Input;
 use crate::api::record::{
-    FindingRecord, MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, OutboxEntry,
+    FindingRecord, GIVE_UP_SECONDS, MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus, OutboxEntry,
 };
-use crate::api::{Acceptance, MessageKind, ReportKind};
-use crate::gates::Verdict;
-use crate::plan::{after, parse_time, stamp};
-use crate::report::delivery::GIVE_UP_SECONDS;
-use crate::report::tame;
+use crate::api::{Acceptance, MessageKind, ReportKind, Time, Verdict, after};
+use crate::text::tame;
 
 /// Clear reports of each kind that are kept. Where workers come and go there is a new one every few minutes.
 const KEPT: usize = 20;
@@ -66,7 +63,7 @@ pub(super) fn open_or_new(input: &Input<'_>, kind: ReportKind) -> Update {
 }
 
 pub(super) fn signed(status: MaintenanceReportStatus, input: &Input<'_>) -> MaintenanceReportStatus {
-    MaintenanceReportStatus { term: input.term, made_at: stamp(input.now), ..status }
+    MaintenanceReportStatus { term: input.term, made_at: Time::from(input.now), ..status }
 }
 
 /// Whether two looks found the same. Sentences have ages in them, and would make a write of every look.
@@ -101,16 +98,15 @@ pub(super) fn tell(
         kind: kind.to_string(),
         severity: severity.to_owned(),
         text: lines.join("\n"),
-        created_at: stamp(input.now),
+        created_at: Time::from(input.now),
         ..OutboxEntry::default()
     });
 }
 
 /// The oldest clear report of a kind that has too many, unless a message of it may still be on its way.
 pub(super) fn expired<'a>(input: &Input<'a>) -> Option<&'a MaintenanceReport> {
-    let is_over = |entry: &OutboxEntry| {
-        parse_time(Some(&entry.created_at)).is_none_or(|at| input.now > after(at, GIVE_UP_SECONDS))
-    };
+    let is_over =
+        |entry: &OutboxEntry| entry.created_at.instant().is_none_or(|at| input.now > after(at, GIVE_UP_SECONDS));
     [ReportKind::PostCheck, ReportKind::Sweep].into_iter().find_map(|kind| {
         let mut clear: Vec<_> =
             of_kind(input.reports, kind).filter(|one| verdict_of(one) == Some(Verdict::Clear)).collect();

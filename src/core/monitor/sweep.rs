@@ -10,14 +10,13 @@ use jiff::Timestamp;
 use super::Input;
 use super::reports::{self, Update};
 use crate::api::record::{EvidenceRecord, FindingRecord, MaintenanceReportStatus};
-use crate::api::{Finding, GateId, MessageKind, Policy, ReportKind, Status};
+use crate::api::{Finding, GateId, MessageKind, Policy, ReportKind, Status, Verdict, after};
 use crate::config::Settings;
 use crate::facts::Observation;
-use crate::gates::{Verdict, nodes};
+use crate::gates::{NO_NODE, nodes};
 use crate::matrix::diagnosis::{Context, Problem, Seen, diagnose};
 use crate::matrix::{Cell, CellVerdict, Matrix};
-use crate::plan::after;
-use crate::post_check::{NO_NODE, ask_gate, some_of};
+use crate::post_check::{ask_gate, some_of};
 
 /// Pairs that a report remembers; who was told of so many needs no word of the next.
 const MAX_PAIRS: usize = 100;

@@ -285,7 +285,7 @@ fn of_many_clear_reports_the_oldest_goes_when_its_message_is_out() {
     assert_eq!(leader.looks(4, WELL), "rrrc");
     leader.reports = vec![leader.reports[0].clone(); 21];
     assert_eq!(leader.look().expired, None);
-    leader.reports[0].status.as_mut().expect("a status").outbox[0].created_at = ago(90_000);
+    leader.reports[0].status.as_mut().expect("a status").outbox[0].created_at = ago(90_000).as_str().into();
     assert_eq!(leader.look().expired.as_ref(), leader.reports.first());
     leader.reports.pop();
     assert_eq!(leader.look().expired, None);

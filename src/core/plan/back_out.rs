@@ -8,10 +8,9 @@
 use super::before_commit::commit;
 use super::held::let_go;
 use super::run::{ActionPod, LOOK_SECONDS, Run, SOON_SECONDS, Target};
-use super::time::{after, parse_time};
 use super::words::Standing;
 use super::{Act, closing, taken};
-use crate::api::{Action, MessageKind, Outcome, Phase};
+use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::facts::Node;
 
 /// `--request-timeout` of kube-apiserver: a create that was sent is done or refused by then. In seconds.
@@ -59,7 +58,7 @@ pub(super) fn step(run: &mut Run<'_>) {
         },
     }
     // Whatever the record says, backing out is never a success.
-    let ends_as = if run.status.ends_as == Phase::Cancelled.as_str() { Phase::Cancelled } else { Phase::Failed };
+    let ends_as = if run.status.ends_as == Phase::Cancelled { Phase::Cancelled } else { Phase::Failed };
     let (outcome, why) = (run.status.outcome.clone(), why(run));
     if run.closing().is_some() {
         let until = run.until_spent();
@@ -134,6 +133,6 @@ fn acted_already(run: &mut Run<'_>) -> bool {
 
 fn may_come_late(run: &Run<'_>) -> bool {
     let asked = run.status.offered_at.is_some() && matches!(run.action(), Ok(Action::Pod));
-    let since = parse_time(run.status.step_started_at.as_ref());
+    let since = run.status.step_started_at.as_ref().and_then(Time::instant);
     asked && since.is_some_and(|since| run.input.now < after(since, LATE_CREATE_SECONDS))
 }

@@ -2,14 +2,15 @@
 
 use super::drain::{self, Drained};
 use super::run::{ActionPod, LOOK_SECONDS, Run, SOON_SECONDS, Target};
-use super::time::{after, parse_time, stamp};
 use super::words::Standing;
-use super::{Act, closing, failure, grant, owned, preflight, taken};
+use super::{Act, closing, failure, grant, preflight, taken};
 use crate::api::record::Intent;
-use crate::api::{Action, Finding, GateId, MessageKind, Moment, Outcome, Owner, Phase, Reason, Status, Strategy};
+use crate::api::{
+    Action, Finding, GateId, Lenient, MessageKind, Moment, Outcome, Owner, Phase, Reason, Status, Strategy, Time, after,
+};
 use crate::facts::Node;
 use crate::gates::recovery;
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// Pods that are named of those that came back.
 const SHOWN: usize = 20;
@@ -37,16 +38,16 @@ pub(super) fn cordoning(run: &mut Run<'_>) {
     if !holds_up(run, &findings) {
         return;
     }
-    if marked && owned::owner_of(node).is_some_and(|owner| owner == owner_now(run)) {
+    if marked && node.owner().is_some_and(|owner| owner == owner_now(run)) {
         match run.ask(Moment::Cordoned, recovery::affected) {
             Ok(workloads) => run.status.workloads = workloads,
             Err(why) => return held_up_by(run, &why),
         }
         // What kured asks from now on, it asks with the cordon seen.
         run.raise_epoch();
+        mutant!(CordonOnlyEvicts => return run.enter(Phase::Draining, "cordoned"));
         return match run.strategy() {
             Strategy::Drain => run.enter(Phase::Draining, "cordoned; pods are evicted"),
-            Strategy::CordonOnly if planted::is(Bug::CordonOnlyEvicts) => run.enter(Phase::Draining, "cordoned"),
             Strategy::CordonOnly => run.enter(Phase::Acting, "cordoned; no pod is evicted"),
         };
     }
@@ -65,7 +66,7 @@ pub(super) fn draining(run: &mut Run<'_>) {
         return;
     }
     let Some((node, findings)) = still_ours_to_do(run, Moment::Cordoned, true) else {
-        if run.status.phase != Phase::Draining.as_str() {
+        if run.status.phase != Phase::Draining {
             drain::count_at_last(run);
         }
         return;
@@ -110,7 +111,7 @@ pub(super) fn acting(run: &mut Run<'_>) {
         Err(error) => return run.back_out(Outcome::ActionNotStarted, Phase::Failed, error.to_string()),
     }
     let Some((node, findings)) = still_ours_to_do(run, Moment::Handover, true) else {
-        if run.status.halted_since.is_some() && run.status.phase == Phase::Acting.as_str() {
+        if run.status.halted_since.is_some() && run.status.phase == Phase::Acting {
             // Closing is no new act on the node: under a halt too nobody may act on what was granted.
             if let Target::Here(node) = run.target() {
                 let why = run.status.message.clone();
@@ -123,10 +124,12 @@ pub(super) fn acting(run: &mut Run<'_>) {
     if restamp(run, node) {
         return;
     }
-    if (!holds_up(run, &findings) && !planted::is(Bug::SkipsGatesAtHandover)) || !stays_drained(run) {
+    let gates_pass = holds_up(run, &findings);
+    mutant!(SkipsGatesAtHandover => let gates_pass = true);
+    if !gates_pass || !stays_drained(run) {
         // A go that was given and not taken is withdrawn: the same write makes the claim fail.
         run.withdraw();
-        if run.status.phase == Phase::Acting.as_str() {
+        if run.status.phase == Phase::Acting {
             closing::is_closed(run, Some(node));
         }
         return;
@@ -172,16 +175,18 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
     let now = run.input.now;
     let intended = run.status.intent.as_ref().is_some_and(|intent| intent.boot_id == node.boot_id);
     let external = matches!(run.action(), Ok(Action::External));
-    if (!intended && !planted::is(Bug::ActsBeforeIntent)) || external {
+    mutant!(ActsBeforeIntent => let intended = intended || !external);
+    if !intended || external {
         let first = !intended;
-        let at = run.status.intent.as_ref().filter(|_| intended).map_or_else(|| stamp(now), |intent| intent.at.clone());
+        let at =
+            run.status.intent.as_ref().filter(|_| intended).map_or_else(|| Time::from(now), |intent| intent.at.clone());
         run.status.intent = Some(Intent {
             boot_id: node.boot_id.clone(),
             at,
-            valid_until: stamp(after(now, run.settings().go_seconds)),
+            valid_until: Time::from(after(now, run.settings().go_seconds)),
         });
         if first {
-            run.status.offered_at = Some(stamp(now));
+            run.status.offered_at = Some(Time::from(now));
             run.note(format!("gates agree: boot {} may be replaced", node.boot_id));
             if external && !run.input.record.spec.command_waits {
                 // It is told to a person, and from then on he may have acted.
@@ -196,25 +201,25 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
     if failure::backs_out(run, &run.action_pod_name(), "the action pod could not be created") {
         return;
     }
-    run.act(Act::CreateActionPod {
-        name: run.action_pod_name(),
-        node: run.node_name().to_owned(),
-        boot_id: if planted::is(Bug::ActsOnAnyBoot) { String::new() } else { node.boot_id.clone() },
-    });
+    let boot_id = node.boot_id.clone();
+    mutant!(ActsOnAnyBoot => let boot_id = String::new());
+    run.act(Act::CreateActionPod { name: run.action_pod_name(), node: run.node_name().to_owned(), boot_id });
     run.look_again_in(SOON_SECONDS);
 }
 
 pub(super) fn commit(run: &mut Run<'_>, why: &str) {
     // It may have been about to end otherwise.
     run.status.outcome.clear();
-    run.status.ends_as.clear();
+    run.status.ends_as = Lenient::default();
     run.status.ends_because.clear();
-    run.status.committed_at = Some(stamp(run.input.now));
+    run.status.committed_at = Some(Time::from(run.input.now));
     run.enter(Phase::Returning, format!("committed: {why}"));
 }
 
 fn owner_now(run: &Run<'_>) -> Owner {
-    Owner { maintenance: run.uid().to_owned(), term: if planted::is(Bug::WritesTermZero) { 0 } else { run.input.term } }
+    let term = run.input.term;
+    mutant!(WritesTermZero => let term = 0);
+    Owner { maintenance: run.uid().to_owned(), term }
 }
 
 fn cordon(run: &Run<'_>, node: &Node) -> Act {
@@ -228,7 +233,7 @@ fn cordon(run: &Run<'_>, node: &Node) -> Act {
 /// A new leader writes its term into the owner annotation before it goes on. Under a halt that waits, and under one that
 /// cannot be read too: then nothing else is done either, and deadlines run on.
 fn restamp(run: &mut Run<'_>, node: &Node) -> bool {
-    if owned::owner_of(node).is_some_and(|owner| owner.term != run.input.term) && run.halt().is_free() {
+    if node.owner().is_some_and(|owner| owner.term != run.input.term) && run.halt().is_free() {
         run.act(cordon(run, node));
         run.look_again_in(SOON_SECONDS);
         return true;
@@ -314,7 +319,7 @@ fn rebooted_elsewhere(run: &mut Run<'_>, node: &Node) {
     returned(run, node);
     // In Cordoning there may be no cordon of ours yet: nobody took it off.
     if !run.is_marked_ours(node) {
-        run.status.cordon_off_at = Some(stamp(run.input.now));
+        run.status.cordon_off_at = Some(Time::from(run.input.now));
     }
     run.enter(Phase::Verifying, "rebooted elsewhere; it is proven all the same");
     Outcome::RebootedElsewhere.as_str().clone_into(&mut run.status.outcome);
@@ -352,18 +357,18 @@ fn halted(run: &mut Run<'_>) -> bool {
     if let Standing::Said(by) = run.halt() {
         run.withdraw();
         if run.status.halted_since.is_none() {
-            run.status.halted_since = Some(stamp(now));
+            run.status.halted_since = Some(Time::from(now));
             run.status.message = format!("halted by {by}: the node is left as it is until unhalt or cancel");
             run.note(run.status.message.clone());
         }
         run.look_again_in(LOOK_SECONDS);
         return true;
     }
-    if let Some(since) = parse_time(run.status.halted_since.take().as_ref()) {
+    if let Some(since) = run.status.halted_since.take().as_ref().and_then(Time::instant) {
         let pause = now.duration_since(since).as_secs().max(0);
         for text in [&mut run.status.deadline, &mut run.status.blocked_since] {
-            if let Some(at) = parse_time(text.as_ref()) {
-                *text = Some(stamp(after(at, pause)));
+            if let Some(at) = text.as_ref().and_then(Time::instant) {
+                *text = Some(Time::from(after(at, pause)));
             }
         }
         run.note(format!("goes on after a halt of {pause} s"));
@@ -395,8 +400,8 @@ fn holds_up(run: &mut Run<'_>, findings: &[Finding]) -> bool {
 fn held_up_by(run: &mut Run<'_>, why: &str) {
     let now = run.input.now;
     let limit = run.status.limits.as_ref().map_or(0, |limits| limits.handover_seconds);
-    let since = parse_time(run.status.blocked_since.as_ref()).unwrap_or(now);
-    run.status.blocked_since = Some(stamp(since));
+    let since = run.status.blocked_since.as_ref().and_then(Time::instant).unwrap_or(now);
+    run.status.blocked_since = Some(Time::from(since));
     if now >= after(since, limit) || run.is_late() {
         let text = format!("gates did not agree within {limit} s: {why}");
         run.back_out(Outcome::HandoverTimeout, Phase::Failed, text);
@@ -407,7 +412,7 @@ fn held_up_by(run: &mut Run<'_>, why: &str) {
 
 /// Records the node's return.
 pub(super) fn returned(run: &mut Run<'_>, node: &Node) {
-    run.status.returned_at = Some(stamp(run.input.now));
+    run.status.returned_at = Some(Time::from(run.input.now));
     if let Some(record) = &mut run.status.node {
         record.boot_id_after.clone_from(&node.boot_id);
         record.kernel_after.clone_from(&node.kernel_version);

@@ -3,12 +3,11 @@
 //! An attempt is written before its pod is created, and its end before its pod is deleted. The pod has one name for the
 //! whole run and says which attempt it is; whatever has that name and is not the attempt at work is deleted.
 
+use super::Act;
 use super::back_out::LATE_CREATE_SECONDS;
 use super::run::{Run, SOON_SECONDS};
-use super::time::{after, parse_time, stamp};
-use super::{Act, phase_of};
 use crate::api::record::{CanaryRecord, CanaryResult};
-use crate::api::{Phase, Reason, names};
+use crate::api::{Phase, Reason, Time, after, names};
 use crate::facts::{CanaryPod, Item, Node, Source};
 
 /// The reasons for which the canary holds a run.
@@ -79,7 +78,7 @@ pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
 
 fn begin(run: &mut Run<'_>, node: &Node) {
     let attempt = run.status.canary.as_ref().map_or(0, |canary| canary.attempt).saturating_add(1);
-    let deadline = stamp(after(run.input.now, run.input.settings.canary.timeout_seconds));
+    let deadline = Time::from(after(run.input.now, run.input.settings.canary.timeout_seconds));
     let (boot_id, message) = (node.boot_id.clone(), format!("canary started, with time until {deadline}"));
     run.note(&message);
     run.status.canary = Some(CanaryRecord { attempt, boot_id, deadline, message, ..CanaryRecord::default() });
@@ -88,7 +87,7 @@ fn begin(run: &mut Run<'_>, node: &Node) {
 /// Ends the attempt at work if its pod has ended, its time is over, or nobody waits for it any more.
 pub(super) fn judge(run: &mut Run<'_>) {
     let Some(canary) = run.status.canary.clone().filter(|canary| canary.ended_at.is_none()) else { return };
-    let late = parse_time(Some(&canary.deadline)).is_none_or(|deadline| run.input.now >= deadline);
+    let late = canary.deadline.instant().is_none_or(|deadline| run.input.now >= deadline);
     let (reason, message, result) = match find(run) {
         Found::Latest(pod) if matches!(pod.phase.as_str(), "Succeeded" | "Failed") => {
             let result = serde_json::from_str::<CanaryResult>(&pod.output).ok();
@@ -100,7 +99,7 @@ pub(super) fn judge(run: &mut Run<'_>) {
                 (Reason::CanaryFailed.as_str(), format!("canary failed: {said}"), result)
             }
         }
-        _ if phase_of(run.input.record) != Phase::Verifying => ("", "canary called off".to_owned(), None),
+        _ if run.input.record.phase() != Phase::Verifying => ("", "canary called off".to_owned(), None),
         found if late => {
             (Reason::CanaryTimedOut.as_str(), format!("canary did not end in time: {}", stuck(found)), None)
         }
@@ -108,7 +107,7 @@ pub(super) fn judge(run: &mut Run<'_>) {
     };
     let message: String = message.split_whitespace().collect::<Vec<_>>().join(" ").chars().take(MAX_MESSAGE).collect();
     run.note(&message);
-    let ended_at = Some(stamp(run.input.now));
+    let ended_at = Some(Time::from(run.input.now));
     run.status.canary = Some(CanaryRecord { ended_at, reason: reason.to_owned(), message, result, ..canary });
 }
 
@@ -156,10 +155,9 @@ fn delete(run: &mut Run<'_>) -> bool {
 
 /// The last act of a step in flight, so that a deletion that fails holds nothing else up.
 pub(super) fn clean_up(run: &mut Run<'_>) {
-    let phase = phase_of(run.input.record);
+    let phase = run.input.record.phase();
     // A step that enters a phase does nothing else.
-    if run.status.canary.is_some() && phase.is_in_flight() && run.status.phase == phase.as_str() && run.halt().is_free()
-    {
+    if run.status.canary.is_some() && phase.is_in_flight() && run.status.phase == phase && run.halt().is_free() {
         delete(run);
     }
 }
@@ -167,6 +165,6 @@ pub(super) fn clean_up(run: &mut Run<'_>) {
 /// A record that is over: true once no pod is left, and none can come of a request that was still on its way.
 pub(super) fn is_gone(run: &mut Run<'_>) -> bool {
     let Some(canary) = &run.status.canary else { return true };
-    let ended = parse_time(canary.ended_at.as_ref()).filter(|_| canary.result.is_none());
+    let ended = canary.ended_at.as_ref().and_then(Time::instant).filter(|_| canary.result.is_none());
     delete(run) && ended.is_none_or(|ended| run.input.now >= after(ended, LATE_CREATE_SECONDS))
 }

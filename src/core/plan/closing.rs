@@ -7,12 +7,11 @@
 use super::grant::id_of;
 use super::lock::{LOOK_AT_LOCK, Released};
 use super::run::{Run, SOON_SECONDS};
-use super::time::{after, parse_time, stamp};
 use crate::api::record::Closing;
-use crate::api::{MessageKind, QuestionSource};
+use crate::api::{MessageKind, QuestionSource, Time, after};
 use crate::facts::Node;
 use crate::kured::Places;
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// How long our hold of the lock must have lasted before a question from an address that is not kured's counts.
 const ELSEWHERE_SECONDS: i64 = 15 * 60;
@@ -21,7 +20,7 @@ impl Run<'_> {
     /// A wait has a limit: a person is told once that what was withdrawn is still not closed, or not known to be over.
     pub(super) fn tell_if_slow(&mut self, kind: MessageKind, severity: &str, what: &str) {
         let limit = self.status.limits.as_ref().map_or(0, |limits| limits.handover_seconds);
-        let since = parse_time(self.status.step_started_at.as_ref());
+        let since = self.status.step_started_at.as_ref().and_then(Time::instant);
         let late = since.is_none_or(|since| self.input.now >= after(since, limit));
         let warning = format!("what kured was granted was not over {limit} s after it was taken back");
         if late && !self.status.warnings.contains(&warning) {
@@ -41,7 +40,10 @@ impl Run<'_> {
         let heard = asked.is_some_and(|asked| match asked.source {
             QuestionSource::Kured => true,
             // It may be forged, or its sender's address was rewritten on the way.
-            QuestionSource::Elsewhere => parse_time(closing.taken_at.as_ref())
+            QuestionSource::Elsewhere => closing
+                .taken_at
+                .as_ref()
+                .and_then(Time::instant)
                 .is_some_and(|taken| self.input.now >= after(taken, ELSEWHERE_SECONDS)),
         });
         heard || self.is_another_process(closing)
@@ -81,7 +83,7 @@ impl Run<'_> {
     }
 
     pub(super) fn note_taken(&mut self) {
-        let (now, pods) = (stamp(self.input.now), self.kured_pods_line());
+        let (now, pods) = (Time::from(self.input.now), self.kured_pods_line());
         if let Some(closing) = self.status.kured.as_mut().and_then(|kured| kured.closing.as_mut()) {
             closing.taken_at.get_or_insert(now);
             if closing.pod.is_empty() {
@@ -96,7 +98,8 @@ impl Run<'_> {
 /// what is ours may be put back.
 pub(super) fn is_closed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     let Some(closing) = run.closing().cloned() else { return true };
-    if matches!(run.locks(), Places::NotInstalled) || run.is_spent(&closing, node) || planted::is(Bug::NeverCloses) {
+    mutant!(NeverCloses => return true);
+    if matches!(run.locks(), Places::NotInstalled) || run.is_spent(&closing, node) {
         return true;
     }
     let ours = run.our_hold();

@@ -2,13 +2,11 @@
 
 use super::Act;
 use super::kept::record_of;
-use super::phase_of;
 use super::run::{ActionPod, Run, SOON_SECONDS, Target};
-use super::time::{after, parse_time, stamp};
 use super::{canary, lock, preflight, sentinel};
 use crate::api::record::{FindingRecord, OutboxEntry, TimelineEntry};
-use crate::api::{Action, Evidence, Finding, MessageKind, Outcome, Phase, Status};
-use crate::planted::{self, Bug};
+use crate::api::{Action, Evidence, Finding, MessageKind, Outcome, Phase, Status, Time, after};
+use crate::mutant;
 
 /// Entries kept of a record's lists; what is older is dropped first.
 const MAX_TIMELINE: usize = 60;
@@ -55,7 +53,7 @@ impl Run<'_> {
                 (&old.gate, &old.reason) == (&new.gate, &new.reason) && finding.evidence.first().is_none_or(named)
             };
             let known = self.status.findings.iter().find(is_same).and_then(|old| old.since.clone());
-            new.since = known.or_else(|| Some(stamp(self.input.now)));
+            new.since = known.or_else(|| Some(Time::from(self.input.now)));
         }
         new
     }
@@ -64,8 +62,8 @@ impl Run<'_> {
     pub(super) fn enter(&mut self, phase: Phase, why: impl Into<String>) {
         let why = why.into();
         let now = self.input.now;
-        phase.as_str().clone_into(&mut self.status.phase);
-        self.status.step_started_at = Some(stamp(now));
+        self.status.phase = phase.into();
+        self.status.step_started_at = Some(Time::from(now));
         self.status.blocked_since = None;
         self.status.halted_since = None;
         self.status.progress_mark.clear();
@@ -80,15 +78,15 @@ impl Run<'_> {
         self.status.last_sweep = None;
         self.status.findings.clear();
         self.status.message.clone_from(&why);
-        self.status.deadline = self.limit_of(phase).map(|seconds| stamp(after(now, seconds)));
+        self.status.deadline = self.limit_of(phase).map(|seconds| Time::from(after(now, seconds)));
         self.note(why);
         self.look_again_in(0);
     }
 
     fn limit_of(&self, phase: Phase) -> Option<i64> {
         let limits = self.status.limits.clone().unwrap_or_default();
+        mutant!(IgnoresDeadlines => return None);
         match phase {
-            _ if planted::is(Bug::IgnoresDeadlines) => None,
             Phase::Draining => Some(limits.drain_seconds),
             Phase::Cordoning | Phase::Acting => Some(limits.handover_seconds),
             Phase::Returning => Some(limits.return_seconds),
@@ -101,17 +99,17 @@ impl Run<'_> {
     /// Whether the present deadline has passed. A deadline that cannot be read, or that got lost, has.
     pub(super) fn is_late(&self) -> bool {
         match &self.status.deadline {
-            None => self.limit_of(phase_of(self.input.record)).is_some(),
-            Some(text) => parse_time(Some(text)).is_none_or(|deadline| self.input.now >= deadline),
+            None => self.limit_of(self.input.record.phase()).is_some(),
+            Some(text) => text.instant().is_none_or(|deadline| self.input.now >= deadline),
         }
     }
 
     pub(super) fn note(&mut self, message: impl Into<String>) {
         let entry =
-            TimelineEntry { at: stamp(self.input.now), phase: self.status.phase.clone(), message: message.into() };
+            TimelineEntry { at: Time::from(self.input.now), phase: self.status.phase.clone(), message: message.into() };
         self.status.timeline.push(entry);
-        let most = if planted::is(Bug::ForgetsHistory) { 3 } else { MAX_TIMELINE };
-        let surplus = self.status.timeline.len().saturating_sub(most);
+        let surplus = self.status.timeline.len().saturating_sub(MAX_TIMELINE);
+        mutant!(ForgetsHistory => let surplus = self.status.timeline.len().saturating_sub(3));
         // The first entry says how it began and stays.
         if surplus > 0 {
             self.status.timeline.drain(1..=surplus);
@@ -131,19 +129,18 @@ impl Run<'_> {
         // Numbered after the last one, whatever was dropped: a receiver drops what has the id of an earlier message.
         let number = |entry: &OutboxEntry| entry.id.split('/').nth(1).and_then(|number| number.parse::<u64>().ok());
         let next = self.status.outbox.iter().filter_map(number).max().map_or(0, |last| last.saturating_add(1));
-        let next = if planted::is(Bug::NumbersAnew) { 0 } else { next };
+        mutant!(NumbersAnew => let next = 0);
         let id = format!("{}/{next}/{kind}", self.uid());
         let surplus = (self.status.outbox.len() + 1).saturating_sub(MAX_OUTBOX);
         self.status.outbox.drain(..surplus);
-        if planted::is(Bug::SkipsOutbox) || (planted::is(Bug::TellsNobodyHeld) && kind == MessageKind::Held) {
-            return;
-        }
+        mutant!(SkipsOutbox => return);
+        mutant!(TellsNobodyHeld if kind == MessageKind::Held => return);
         self.status.outbox.push(OutboxEntry {
             id,
             kind: kind.as_str().to_owned(),
             severity: severity.to_owned(),
             text,
-            created_at: stamp(self.input.now),
+            created_at: Time::from(self.input.now),
             ..OutboxEntry::default()
         });
     }
@@ -156,7 +153,7 @@ impl Run<'_> {
     pub(super) fn back_out_for(&mut self, outcome: &str, ends_as: Phase, why: impl Into<String>) {
         let findings = std::mem::take(&mut self.status.findings);
         outcome.clone_into(&mut self.status.outcome);
-        ends_as.as_str().clone_into(&mut self.status.ends_as);
+        self.status.ends_as = ends_as.into();
         let why = why.into();
         self.status.ends_because.clone_from(&why);
         self.withdraw();
@@ -168,14 +165,12 @@ impl Run<'_> {
     /// Holds: our cordon stays on purpose, and a person is told.
     pub(super) fn hold(&mut self, outcome: &str, severity: &str, why: impl Into<String>) {
         let why = why.into();
-        if planted::is(Bug::ForgetsHeldNodes) {
-            return self.end(Phase::Failed, outcome, why);
-        }
+        mutant!(ForgetsHeldNodes => return self.end(Phase::Failed, outcome, why));
         let findings = std::mem::take(&mut self.status.findings);
         outcome.clone_into(&mut self.status.outcome);
         self.status.accepted_by.clear();
         self.acts.clear();
-        self.status.held_at = Some(stamp(self.input.now));
+        self.status.held_at = Some(Time::from(self.input.now));
         self.enter(Phase::Held, why.clone());
         self.status.findings = findings;
         let (node, name) = (self.node_name(), self.name());

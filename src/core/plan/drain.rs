@@ -4,9 +4,8 @@ use jiff::Timestamp;
 
 use super::Act;
 use super::run::{LOOK_SECONDS, Run, SOON_SECONDS};
-use super::time::{after, parse_time, stamp};
-use crate::api::Phase;
 use crate::api::record::DrainRecord;
+use crate::api::{Phase, Time, after};
 use crate::drain::{Awaits, DrainPlan, Eviction, Next, Question, View, Wait, Waiting, Warning, WarningKind, next};
 use crate::facts::Maintenance as Record;
 
@@ -43,7 +42,7 @@ fn view<'a>(run: &Run<'a>) -> Result<View<'a>, String> {
 /// The node of another run whose drain comes before this one. Records that could not be read are asked about by the gate
 /// `exclusive`, at each look.
 fn drained_first(run: &Run<'_>) -> Option<String> {
-    let began = parse_time(run.status.step_started_at.as_ref());
+    let began = run.status.step_started_at.as_ref().and_then(Time::instant);
     first_of((began, run.uid()), run.input.facts.maintenances.good(), run.input.now)
 }
 
@@ -58,7 +57,7 @@ fn first_of<'r>(
     let young = now < after(began, SEEN_SECONDS);
     // One that does not say since when is taken for the first.
     let key = |at: Option<Timestamp>, uid: &'r str| (at.unwrap_or(Timestamp::MIN), uid);
-    let others = records.filter(|one| one.phase == Phase::Draining.as_str() && one.metadata.uid != uid);
+    let others = records.filter(|one| one.phase == Phase::Draining && one.metadata.uid != uid);
     let first = others.min_by_key(|one| key(one.step_started, &one.metadata.uid))?;
     let before = key(first.step_started, &first.metadata.uid) < (began, uid);
     (young || before).then(|| first.node_name.clone())
@@ -76,7 +75,7 @@ pub(super) fn look(run: &mut Run<'_>) -> Drained {
         return Drained::Empty;
     }
     run.look_again_in(pace(&found.waiting, run.input.watched));
-    if let Some(deadline) = parse_time(run.status.deadline.as_ref()) {
+    if let Some(deadline) = run.status.deadline.as_ref().and_then(Time::instant) {
         run.wake_at = run.wake_at.min(deadline.max(run.input.now));
     }
     if let Some(at) = found.wake_at {
@@ -162,7 +161,7 @@ fn keep(run: &mut Run<'_>, found: &Next) {
     drain.left = left;
     drain.evicted = drain.evicted.max(drain.planned - left + count(found.ending));
     let shown = found.waiting.iter().take(MAX_WAITING);
-    drain.waiting = shown.map(|one| line(one, &drain.waiting, &stamp(run.input.now))).collect();
+    drain.waiting = shown.map(|one| line(one, &drain.waiting, Time::from(run.input.now).as_str())).collect();
     run.status.drain = Some(drain);
 }
 
@@ -182,7 +181,7 @@ fn line(waiting: &Waiting, before: &[String], now: &str) -> String {
     }
     let begins = format!("{begins}, since ");
     let same = before.iter().find_map(|line| line.strip_prefix(&begins)).and_then(|rest| rest.get(..now.len()));
-    let since = same.filter(|since| parse_time(Some(&(*since).to_owned())).is_some()).unwrap_or(now);
+    let since = same.filter(|since| since.parse::<jiff::Timestamp>().is_ok()).unwrap_or(now);
     let detail = waiting.why.detail();
     if detail.is_empty() { format!("{begins}{since}") } else { format!("{begins}{since}: {detail}") }
 }

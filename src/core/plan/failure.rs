@@ -1,10 +1,9 @@
 //! An action that fails: what the record keeps of it, and how an operator aborts or retries it.
 
+use super::Act;
 use super::run::{ActionPod, Run, SOON_SECONDS};
-use super::time::{after, parse_time};
-use super::{Act, phase_of};
 use crate::api::record::{ActionFailure, Maintenance};
-use crate::api::{Action, MessageKind, Outcome, Phase};
+use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::facts::{Cause, Diagnosis, Node, Pod};
 use crate::text::tail;
 
@@ -83,7 +82,7 @@ fn reported(run: &Run<'_>) -> Option<ActionFailure> {
         // kured exits when its reboot command fails.
         (Action::Kured, _) => run.kured_pods()?.into_iter().find_map(|pod| {
             let exit = pod.diagnosis.as_ref()?.exit.clone()?;
-            let is_new = exit.at? >= parse_time(run.status.offered_at.as_ref())?;
+            let is_new = exit.at? >= run.status.offered_at.as_ref().and_then(Time::instant)?;
             (is_new && exit.code == KURED_FATAL).then(|| failure(pod, Some(exit.code), exit.cause))
         }),
     }
@@ -150,13 +149,13 @@ fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
 #[must_use]
 pub fn can_abort(record: &Maintenance) -> bool {
     let has_failed = record.status.as_ref().is_some_and(|status| status.action_failure.is_some());
-    has_failed && phase_of(record) == Phase::Returning && record.spec.action != Action::Kured.as_str()
+    has_failed && record.phase() == Phase::Returning && record.spec.action != Action::Kured
 }
 
 /// Whether `maint resume` runs the action again. Only a reboot is repeated: the boot ID shows that it had no effect.
 #[must_use]
 pub fn can_retry(record: &Maintenance) -> bool {
-    record.spec.action == Action::Pod.as_str()
+    record.spec.action == Action::Pod
         && record.status.as_ref().is_some_and(|status| {
             status.reboots && status.action_failure.is_some() && status.outcome == Outcome::ActionFailed.as_str()
         })

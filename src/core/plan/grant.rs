@@ -8,12 +8,11 @@
 use super::closing::{is_without_us, reopened};
 use super::run::{LOOK_SECONDS, Run, SOON_SECONDS};
 use super::sentinel;
-use super::time::{after, parse_time, stamp};
 use crate::api::record::{Closing, Intent, KuredRecord};
-use crate::api::{Action, Asked, Document, QuestionSource, Trigger, names};
+use crate::api::{Action, Asked, Document, QuestionSource, Time, Trigger, after, names};
 use crate::facts::{Item, Node, Pod};
 use crate::kured::{Place, Places};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// A grant that nobody renews is over after this long at most, in seconds: nobody's `go` outlives its leader by more.
 const GRANT_SECONDS: i64 = 30;
@@ -98,7 +97,9 @@ pub(super) fn hand_over(run: &mut Run<'_>, node: &Node) {
     let epoch = run.status.kured.as_ref().map_or(0, |kured| kured.ask_epoch);
     let heard = run.asked().is_some_and(|asked| asked.epoch >= epoch);
     // An epoch of 0 was never raised: then nothing was done that a question could have come after.
-    if (epoch == 0 || (!heard && run.status.intent.is_none())) && !planted::is(Bug::GrantsUnasked) {
+    let awaits_query = epoch == 0 || (!heard && run.status.intent.is_none());
+    mutant!(GrantsUnasked => let awaits_query = false);
+    if awaits_query {
         if epoch == 0 {
             run.raise_epoch();
         }
@@ -124,11 +125,13 @@ fn grant(run: &mut Run<'_>, node: &Node, place: &Place) {
         run.kured_mut().pod = run.kured_pods_line();
         run.note(format!("granted: kured may replace boot {}", node.boot_id));
     }
-    run.status.offered_at.get_or_insert_with(|| stamp(now));
+    run.status.offered_at.get_or_insert_with(|| Time::from(now));
+    let lifetime = seconds;
+    mutant!(GrantsForHours => let lifetime = 7200);
     run.status.intent = Some(Intent {
         boot_id: node.boot_id.clone(),
-        at: before.map_or_else(|| stamp(now), |intent| intent.at),
-        valid_until: stamp(after(now, if planted::is(Bug::GrantsForHours) { 7200 } else { seconds })),
+        at: before.map_or_else(|| Time::from(now), |intent| intent.at),
+        valid_until: Time::from(after(now, lifetime)),
     });
     run.status.message = format!("granted: kured acts at its next look, at most {} s away", place.period_seconds);
     run.look_again_in((seconds / 3).clamp(1, LOOK_SECONDS));
@@ -159,17 +162,18 @@ pub(super) fn no_longer_wished(run: &mut Run<'_>, node: &Node) -> Option<String>
     let kured = run.kured_mut();
     if new_leader || kured.listening_since.is_none() {
         // Nobody may have listened before.
-        kured.listening_since = Some(stamp(now));
+        kured.listening_since = Some(Time::from(now));
     }
-    let listening = parse_time(kured.listening_since.as_ref())?;
+    let listening = kured.listening_since.as_ref().and_then(Time::instant)?;
     let asked = run.asked()?;
     let place = run.kured_place()?;
     let ready = run.kured_pods()?.iter().any(|pod| pod.is_ready());
     let limit = SILENCE_SECONDS.max(place.period_seconds.saturating_mul(SILENCE_PERIODS));
     let silent = now >= after(asked.at.max(listening), limit);
     // Outside its own window kured asks nothing, and a window that is not known is not judged.
-    (ready && place.always_open && silent)
-        .then(|| format!("kured has not asked since {}, and looks every {} s", stamp(asked.at), place.period_seconds))
+    (ready && place.always_open && silent).then(|| {
+        format!("kured has not asked since {}, and looks every {} s", Time::from(asked.at), place.period_seconds)
+    })
 }
 
 /// Whether kured itself wants the reboot, as far as can be seen before it was asked for.

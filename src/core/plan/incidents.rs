@@ -4,9 +4,8 @@ use jiff::Timestamp;
 
 use super::kept::finding_of;
 use super::run::Run;
-use super::time::{parse_time, stamp};
 use crate::api::record::{Incident, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry};
-use crate::api::{MessageKind, Phase};
+use crate::api::{MessageKind, Phase, Time};
 use crate::election::Outage;
 use crate::facts::Node;
 use crate::gates::reading::deletion_taint;
@@ -35,11 +34,11 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
     let was_earlier =
         started_at(&run.status).is_none_or(|started| until.duration_since(started) < started.duration_since(from));
     // Two replicas observe the same outage with different bounds.
-    let is_known = known.iter().any(|incident| parse_time(incident.ended_at.as_ref()) > Some(from));
+    let is_known = known.iter().any(|incident| incident.ended_at.as_ref().and_then(Time::instant) > Some(from));
     if was_earlier || is_known || known.len() >= MAX_INCIDENTS {
         return;
     }
-    let (started_at, seconds) = (stamp(from), until.duration_since(from).as_secs());
+    let (started_at, seconds) = (Time::from(from), until.duration_since(from).as_secs());
     let what = match kind {
         IncidentKind::NoLeader => "the Kubernetes API or maint itself was unavailable",
         _ => "the Kubernetes API was unreachable",
@@ -49,7 +48,7 @@ fn record_outage(run: &mut Run<'_>, Outage { kind, from, until }: Outage) {
         kind: kind.to_string(),
         node: String::new(),
         started_at,
-        ended_at: Some(stamp(until)),
+        ended_at: Some(Time::from(until)),
     });
     // Time that was not observed does not count as healthy.
     run.status.green_since = None;
@@ -64,12 +63,17 @@ fn record_nodes(run: &mut Run<'_>) {
     for node in run.input.facts.nodes.good() {
         let (name, now) = (&node.metadata.name, run.input.now);
         if let Some(known) = run.status.incidents.iter_mut().find(|incident| incident.node == *name) {
-            known.ended_at = Run::is_ready(node).then(|| known.ended_at.take().unwrap_or_else(|| stamp(now)));
+            known.ended_at = Run::is_ready(node).then(|| known.ended_at.take().unwrap_or_else(|| Time::from(now)));
         } else if has_failed(run, node)
             && run.status.incidents.iter().filter(|one| !one.node.is_empty()).count() < MAX_INCIDENTS
         {
             let kind = IncidentKind::NodeNotReady.to_string();
-            run.status.incidents.push(Incident { kind, node: name.clone(), started_at: stamp(now), ended_at: None });
+            run.status.incidents.push(Incident {
+                kind,
+                node: name.clone(),
+                started_at: Time::from(now),
+                ended_at: None,
+            });
             failed.push(name.as_str());
         }
     }
@@ -89,12 +93,12 @@ fn has_failed(run: &Run<'_>, node: &Node) -> bool {
     let is_joining =
         node.metadata.created.zip(started_at(&run.status)).is_some_and(|(created, started)| created > started);
     let is_leaving = node.metadata.deletion_timestamp.is_some() || deletion_taint(node).is_some();
-    let is_maintained = name == run.node_name() || (node.unschedulable && super::owner_of(node).is_some());
+    let is_maintained = name == run.node_name() || (node.unschedulable && node.owner().is_some());
     !(was_down || is_joining || is_leaving || is_maintained || nodes::is_ignored(run.input.settings, node))
 }
 
 fn started_at(status: &MaintenanceStatus) -> Option<Timestamp> {
-    parse_time(status.timeline.iter().find(|entry| entry.phase != Phase::Pending.as_str()).map(|entry| &entry.at))
+    status.timeline.iter().find(|entry| entry.phase != Phase::Pending).map(|entry| &entry.at).and_then(Time::instant)
 }
 
 fn notify(run: &mut Run<'_>, severity: &str, what: &str) {
@@ -115,9 +119,9 @@ pub fn api_lost(record: &Maintenance, since: Timestamp, now: Timestamp) -> Optio
             "During the maintenance of {}, maint's leader lost the Kubernetes API at {}. The run continues when a replica \
              reaches the API again. Check the control-plane nodes and etcd",
             record.spec.node_name,
-            stamp(since)
+            Time::from(since)
         ),
-        created_at: stamp(now),
+        created_at: Time::from(now),
         ..OutboxEntry::default()
     })
 }

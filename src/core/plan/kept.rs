@@ -1,10 +1,8 @@
 //! What a record keeps of findings, of DNS and of the matrix.
 
-use super::phase_of;
 use super::run::Run;
-use super::time::{parse_time, stamp};
 use crate::api::record::{DnsRecord, EvidenceRecord, FindingRecord, OutlookRecord};
-use crate::api::{Evidence, Finding, Outlook, Status};
+use crate::api::{Evidence, Finding, Outlook, Status, Time};
 use crate::matrix::CellVerdict;
 
 /// Pairs of the matrix kept.
@@ -13,7 +11,7 @@ const MAX_PAIRS: usize = 8;
 impl Run<'_> {
     /// Takes the figures of DNS while the run is in flight: they are part of the proof.
     pub(super) fn keep_dns(&mut self) {
-        if let Some(dns) = self.input.dns.filter(|_| phase_of(self.input.record).is_in_flight()) {
+        if let Some(dns) = self.input.dns.filter(|_| self.input.record.phase().is_in_flight()) {
             self.status.dns = Some(dns.clone());
         }
     }
@@ -48,12 +46,12 @@ pub(super) fn record_of(finding: &Finding) -> FindingRecord {
         status: finding.status.as_str().to_owned(),
         reason: finding.reason.as_str().to_owned(),
         message: finding.message.clone(),
-        since: finding.since.map(stamp),
+        since: finding.since.map(Time::from),
         evidence_left_out: i64::try_from(finding.evidence_left_out).ok().filter(|count| *count > 0),
         outlook: finding.outlook.as_ref().map(|outlook| OutlookRecord {
             needs: outlook.needs.clone(),
             heals: outlook.heals.as_str().to_owned(),
-            wait_ends: outlook.wait_ends.map(stamp),
+            wait_ends: outlook.wait_ends.map(Time::from),
         }),
         evidence: finding.evidence.iter().map(EvidenceRecord::from).collect(),
     }
@@ -69,11 +67,11 @@ pub(crate) fn finding_of(record: &FindingRecord) -> Option<Finding> {
         evidence: record.evidence.iter().map(Evidence::from).collect(),
         evidence_left_out: record.evidence_left_out.and_then(|count| count.try_into().ok()).unwrap_or(0),
         outlook: record.outlook.as_ref().and_then(|kept| {
-            let wait_ends = parse_time(kept.wait_ends.as_ref());
+            let wait_ends = kept.wait_ends.as_ref().and_then(Time::instant);
             Some(Outlook { needs: kept.needs.clone(), heals: kept.heals.parse().ok()?, wait_ends })
         }),
         observed_at: None,
-        since: parse_time(record.since.as_ref()),
+        since: record.since.as_ref().and_then(Time::instant),
     })
 }
 

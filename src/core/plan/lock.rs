@@ -2,14 +2,13 @@
 //!
 //! Where several DaemonSets run kured (pools of nodes), all their locks are meant: any of them may let a node go down.
 
+use super::Act;
 use super::act::{LockChange, SetLock};
 use super::run::{LOOK_SECONDS, Run, SOON_SECONDS};
-use super::time::stamp;
-use super::{Act, phase_of};
-use crate::api::{MessageKind, Phase};
+use crate::api::{MessageKind, Phase, Time};
 use crate::facts::{DaemonSet, Node, Observation};
 use crate::kured::{Place, Places, hold, places};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// Command that shows who holds kured's lock.
 pub(super) const LOOK_AT_LOCK: &str = "look: maint lock show";
@@ -127,7 +126,7 @@ impl Run<'_> {
         let installed = !matches!(self.locks(), Places::NotInstalled);
         let before = self.status.kured.as_ref().is_some_and(|kured| kured.held_since.is_some());
         if ours.held && installed && !before {
-            let now = stamp(self.input.now);
+            let now = Time::from(self.input.now);
             self.kured_mut().held_since = Some(now);
         } else if !ours.take.is_empty() && !before {
             // Written before it is taken, so that whoever comes after a crash looks for it.
@@ -149,9 +148,9 @@ impl Run<'_> {
     /// before, so that kured leaves the uncordon to us. Neither holds the run up, and a halt holds up neither: both
     /// only keep things as they are.
     pub(super) fn keep_lock(&mut self, node: &Node) {
-        let phase = phase_of(self.input.record);
+        let phase = self.input.record.phase();
         // In a new phase it is the next look's business, which comes at once.
-        if !phase.is_committed() || self.status.phase != phase.as_str() {
+        if !phase.is_committed() || self.status.phase != phase {
             return;
         }
         if self.status.kured.as_ref().is_some_and(|kured| kured.seen_lock.is_some()) {
@@ -207,8 +206,9 @@ impl Run<'_> {
 
     /// The last act of a run: true once nothing of ours is in kured's lock.
     pub(super) fn gave_lock_back(&mut self) -> bool {
+        mutant!(KeepsLock => return true);
         // A record that never came near a lock has nothing in it.
-        if self.status.kured.is_none() || planted::is(Bug::KeepsLock) {
+        if self.status.kured.is_none() {
             return true;
         }
         let acts = self.acts.len();
@@ -243,7 +243,8 @@ impl Run<'_> {
 /// Whether nobody can act any more on a grant that was withdrawn; until then the lock stays ours.
 pub(super) fn may_end(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     let Some(closing) = run.closing().cloned() else { return true };
-    if planted::is(Bug::NeverCloses) || matches!(run.locks(), Places::NotInstalled) || run.is_spent(&closing, node) {
+    mutant!(NeverCloses => return true);
+    if matches!(run.locks(), Places::NotInstalled) || run.is_spent(&closing, node) {
         return true;
     }
     let ours = run.our_hold();

@@ -5,10 +5,9 @@ use jiff::SignedDuration;
 use super::kept::records_of;
 use super::run::{LOOK_SECONDS, Run, SOON_SECONDS, Target};
 use super::seat::{self, Seat};
-use super::time::{after, parse_time, stamp};
 use super::{Act, grant, sentinel, taken, turn};
 use crate::api::record::{Limits, MatrixRecord, NodeRecord, WindowRecord};
-use crate::api::{Action, MessageKind, Moment, Outcome, Phase, Strategy, Trigger, UnknownName};
+use crate::api::{Action, Lenient, MessageKind, Moment, Outcome, Phase, Strategy, Time, Trigger, UnknownName, after};
 use crate::config::Scope;
 use crate::facts::Node;
 use crate::gates;
@@ -24,8 +23,8 @@ const INSIDE_SECONDS: i64 = 30;
 
 pub(super) fn step(run: &mut Run<'_>) {
     if run.status.step_started_at.is_none() {
-        run.status.step_started_at = Some(stamp(run.input.now));
-        Phase::Pending.as_str().clone_into(&mut run.status.phase);
+        run.status.step_started_at = Some(Time::from(run.input.now));
+        run.status.phase = Phase::Pending.into();
         run.note("wished");
     }
     if run.deleted() {
@@ -82,12 +81,12 @@ pub(super) fn step(run: &mut Run<'_>) {
         if changed || !run.status.message.starts_with(WAITS) {
             run.status.message = format!("{WAITS}{}", short(&why));
         }
-        run.status.blocked_since.get_or_insert_with(|| stamp(run.input.now));
+        run.status.blocked_since.get_or_insert_with(|| Time::from(run.input.now));
         return give_up_in_time(run, &why);
     }
     if let Some(why) = taken::at_work_already(run) {
         run.status.message = format!("{WAITS}{why}");
-        run.status.blocked_since.get_or_insert_with(|| stamp(run.input.now));
+        run.status.blocked_since.get_or_insert_with(|| Time::from(run.input.now));
         return give_up_in_time(run, &why);
     }
     run.status.blocked_since = None;
@@ -127,7 +126,7 @@ fn wait_for_another_seat(run: &mut Run<'_>) {
 }
 
 fn phase_is_pending(run: &Run<'_>) -> bool {
-    run.status.phase == Phase::Pending.as_str()
+    run.status.phase == Phase::Pending
 }
 
 fn short(text: &str) -> &str {
@@ -152,10 +151,10 @@ fn action_is_possible(run: &Run<'_>, action: Action, scope: &Scope) -> Result<()
 /// What the configuration says now holds to the end of this run.
 fn freeze(run: &mut Run<'_>, scope: &Scope) -> Result<(), UnknownName> {
     let settings = run.settings();
-    let chosen = run.input.record.spec.strategy.as_deref().map(str::parse::<Strategy>).transpose()?;
+    let chosen = run.input.record.spec.strategy.as_ref().map(Lenient::get).transpose()?;
     // A person may choose more than the scope, never less.
     let strategy = if chosen == Some(Strategy::Drain) { Strategy::Drain } else { scope.strategy };
-    strategy.as_str().clone_into(&mut run.status.strategy);
+    run.status.strategy = strategy.into();
     run.status.reboots = scope.reboots;
     run.status.limits = Some(Limits {
         drain_seconds: settings.drain_timeout_seconds,
@@ -172,7 +171,7 @@ fn give_up_in_time(run: &mut Run<'_>, why: &str) {
     let spec = &run.input.record.spec;
     let limit = spec.start_timeout_seconds.unwrap_or(run.settings().start_timeout_seconds);
     // A beginning that cannot be read is long ago.
-    let began = parse_time(run.status.step_started_at.as_ref());
+    let began = run.status.step_started_at.as_ref().and_then(Time::instant);
     let late = began.is_none_or(|began| run.input.now >= after(began, limit));
     match run.trigger() {
         Trigger::Manual if late => {
@@ -190,7 +189,7 @@ fn began_in(run: &Run<'_>) -> Option<WindowRecord> {
         return None;
     }
     match windows_now(run) {
-        WindowState::Open(open) => Some(WindowRecord { opening: open.opening.id(), ends_at: stamp(open.ends_at) }),
+        WindowState::Open(open) => Some(WindowRecord { opening: open.opening.id(), ends_at: Time::from(open.ends_at) }),
         WindowState::Closed(_) => None,
     }
 }

@@ -5,7 +5,7 @@ use super::run::{ActionPod, Run, SOON_SECONDS, Target};
 use super::{failure, held, taken};
 use crate::api::{Action, Outcome, Phase};
 use crate::facts::Node;
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {
@@ -40,7 +40,8 @@ pub(super) fn step(run: &mut Run<'_>) {
 /// Whether the node did what the scope asks and is Ready.
 pub(super) fn is_back(run: &Run<'_>, node: &Node) -> bool {
     let acted = if run.status.reboots { run.has_new_boot(node) } else { has_succeeded(run) };
-    (acted || planted::is(Bug::TakesOldBoot)) && Run::is_ready(node)
+    mutant!(TakesOldBoot => let acted = true);
+    acted && Run::is_ready(node)
 }
 
 fn late(run: &Run<'_>, node: &Node) -> (Outcome, String) {

@@ -4,31 +4,20 @@ use jiff::Timestamp;
 
 use super::kept::{finding_of, record_of};
 use super::seat::Seat;
-use super::time::{after, parse_time};
 use super::{Act, FINALIZER, Step, StepInput, owned};
-use crate::api::record::{FindingRecord, Maintenance, MaintenanceStatus};
-use crate::api::{Action, Finding, GateId, Moment, Phase, Reason, Status, Strategy, Trigger};
+use crate::api::record::{FindingRecord, MaintenanceStatus};
+use crate::api::{Action, Finding, GateId, Moment, Phase, Reason, Status, Strategy, Time, Trigger, after};
 use crate::config::{RunSettings, Scope};
 use crate::drain::Awaits;
 use crate::facts::{Item, Listed, Node, Observation, Pod, Source};
 use crate::gates::{self, GateInput, HardStop, RunContext};
-use crate::planted::{self, Bug};
+use crate::mutant;
 use crate::state::Since;
 
 /// How often a run looks at the world when nothing wakes it, in seconds.
 pub(super) const LOOK_SECONDS: i64 = 10;
 /// The same while something is expected any moment.
 pub(super) const SOON_SECONDS: i64 = 2;
-
-/// The phase of a record: no status means Pending. A word that this version does not know is taken for Held, which
-/// does nothing by itself.
-#[must_use]
-pub fn phase_of(record: &Maintenance) -> Phase {
-    match record.status.as_ref().map(|status| status.phase.as_str()) {
-        None | Some("") => Phase::Pending,
-        Some(phase) => phase.parse().unwrap_or(Phase::Held),
-    }
-}
 
 /// One run while its next step is decided.
 pub(super) struct Run<'a> {
@@ -83,7 +72,7 @@ impl<'a> Run<'a> {
 
     pub(super) fn finish(mut self) -> Step {
         if self.status.phase.is_empty() {
-            Phase::Pending.as_str().clone_into(&mut self.status.phase);
+            self.status.phase = Phase::Pending.into();
         }
         super::super::report::conditions::update(&mut self.status, self.input.now);
         self.spare_dns_write();
@@ -117,12 +106,12 @@ impl<'a> Run<'a> {
     }
 
     pub(super) fn action(&self) -> Result<Action, crate::api::UnknownName> {
-        self.input.record.spec.action.parse()
+        self.input.record.spec.action.get()
     }
 
     pub(super) fn trigger(&self) -> Trigger {
         // Whatever is not plainly a person's word is bound by what binds the unattended.
-        self.input.record.spec.trigger.parse().unwrap_or(Trigger::Unattended)
+        self.input.record.spec.trigger.get().unwrap_or(Trigger::Unattended)
     }
 
     pub(super) fn deleted(&self) -> bool {
@@ -135,7 +124,7 @@ impl<'a> Run<'a> {
 
     pub(super) fn strategy(&self) -> Strategy {
         // A record that lost its frozen strategy evicts nothing.
-        self.status.strategy.parse().unwrap_or(Strategy::CordonOnly)
+        self.status.strategy.get().unwrap_or(Strategy::CordonOnly)
     }
 
     pub(super) fn scope(&self) -> Scope {
@@ -251,7 +240,7 @@ impl<'a> Run<'a> {
             boot_id_before: self.status.node.as_ref().map(|node| node.boot_id_before.clone()),
             addresses_before: self.status.node.as_ref().map(|node| node.addresses_before.clone()).unwrap_or_default(),
             was_unschedulable: self.was_unschedulable(),
-            returned_at: parse_time(self.status.returned_at.as_ref()),
+            returned_at: self.status.returned_at.as_ref().and_then(Time::instant),
             daemon_sets: self.status.node.as_ref().map(|node| node.daemon_sets.clone()).unwrap_or_default(),
             static_pods: self.status.node.as_ref().map(|node| node.static_pods.clone()).unwrap_or_default(),
             workloads: self.status.workloads.clone(),
@@ -260,7 +249,7 @@ impl<'a> Run<'a> {
                 .status
                 .window
                 .as_ref()
-                .map(|window| HardStop { opening: window.opening.clone(), at: parse_time(Some(&window.ends_at)) }),
+                .map(|window| HardStop { opening: window.opening.clone(), at: window.ends_at.instant() }),
             leader_on_target: self.input.seat.map(|_| self.seat() == Seat::Stuck),
         }
     }
@@ -275,8 +264,8 @@ impl<'a> Run<'a> {
                 GateId::Target => finding.reason == Reason::TargetNotReady,
                 _ => true,
             };
-        (may || planted::is(Bug::OverridesAll))
-            && self.input.record.spec.overrides.iter().any(|waived| waived.gate == finding.gate.as_str())
+        mutant!(OverridesAll => let may = true);
+        may && self.input.record.spec.overrides.iter().any(|waived| waived.gate == finding.gate.as_str())
     }
 
     /// What a person waived counts at verify and settle like what was failing at the start: with the status that it
@@ -311,7 +300,8 @@ impl<'a> Run<'a> {
 
     /// The cordon is ours, and no person wanted it before us.
     pub(super) fn may_uncordon(&self, node: &Node) -> bool {
-        (self.is_our_cordon(node) && !self.was_unschedulable()) || planted::is(Bug::UncordonsForeign)
+        mutant!(UncordonsForeign => return true);
+        self.is_our_cordon(node) && !self.was_unschedulable()
     }
 
     pub(super) fn is_our_cordon(&self, node: &Node) -> bool {

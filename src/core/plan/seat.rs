@@ -6,12 +6,11 @@
 
 use jiff::Timestamp;
 
-use super::phase_of;
 use super::run::Run;
 use crate::api::Phase;
 use crate::api::record::Maintenance;
 use crate::facts::{Item, Maintenance as Record, Pod, Source};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// Where our own pod runs.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -40,9 +39,8 @@ pub(super) enum Seat {
 impl Run<'_> {
     /// How our own pod stands to this run. Which pods there are is known while it is Pending only.
     pub(super) fn seat(&self) -> Seat {
-        let Some(seat) =
-            self.input.seat.filter(|seat| seat.node == self.node_name() && !planted::is(Bug::DrainsItsOwnNode))
-        else {
+        mutant!(DrainsItsOwnNode => return Seat::Elsewhere);
+        let Some(seat) = self.input.seat.filter(|seat| seat.node == self.node_name()) else {
             return Seat::Elsewhere;
         };
         let Some(pods) = self.current(&self.input.facts.own_pods, Pod::OWN.max_age_seconds) else {
@@ -71,7 +69,7 @@ impl Run<'_> {
             records.iter().all(|item| match item {
                 Item::Good(record) => {
                     // A phase that this version does not know is taken for one that is at work.
-                    let phase = record.phase.parse().unwrap_or(Phase::Held);
+                    let phase = record.phase.get().unwrap_or(Phase::Held);
                     record.node_name != node || !keeps_away(phase, record.blocked)
                 }
                 Item::Malformed(_) => false,
@@ -81,9 +79,8 @@ impl Run<'_> {
 
     /// Before commit: we lead a run on the node that we run on, and nobody allowed that.
     pub(super) fn must_give_up_its_own_node(&self) -> bool {
-        !self.settings().allow_self
-            && !planted::is(Bug::DrainsItsOwnNode)
-            && self.input.seat.is_some_and(|seat| seat.node == self.node_name())
+        mutant!(DrainsItsOwnNode => return false);
+        !self.settings().allow_self && self.input.seat.is_some_and(|seat| seat.node == self.node_name())
     }
 }
 
@@ -104,7 +101,7 @@ pub(super) fn others_in_flight(run: &Run<'_>) -> bool {
 pub fn abstains(records: &[Maintenance], node: &str) -> bool {
     records.iter().any(|record| {
         let blocked = record.status.as_ref().is_some_and(|status| status.blocked_since.is_some());
-        record.spec.node_name == node && keeps_away(phase_of(record), blocked)
+        record.spec.node_name == node && keeps_away(record.phase(), blocked)
     })
 }
 

@@ -5,10 +5,9 @@
 
 use super::grant::wishes_itself;
 use super::run::{ActionPod, LOOK_SECONDS, Run, SOON_SECONDS};
-use super::time::{after, parse_time, stamp};
 use super::{Act, failure, preflight};
 use crate::api::record::Sentinel;
-use crate::api::{Action, MessageKind, Outcome, Phase, Trigger};
+use crate::api::{Action, MessageKind, Outcome, Phase, Time, Trigger, after};
 use crate::facts::{DaemonSet, Node, Pod};
 use crate::gates::acts_on_nodes;
 use crate::kured::{Places, kured_container, sentinel_of};
@@ -103,7 +102,8 @@ pub(super) fn is_there(run: &mut Run<'_>, node: &Node) -> bool {
             }
         };
         run.note(format!("kured's sentinel {path} is put on the node"));
-        run.kured_mut().sentinel = Some(Sentinel { path, asked_at: stamp(run.input.now), removed_at: String::new() });
+        run.kured_mut().sentinel =
+            Some(Sentinel { path, asked_at: Time::from(run.input.now), removed_at: Time::default() });
         run.look_again_in(0);
         return false;
     };
@@ -149,7 +149,7 @@ pub(super) fn is_gone(run: &mut Run<'_>, node: Option<&Node>) -> bool {
             // The node is gone, or a boot took the file away; a pod that comes late compares the boot.
             _ => run.status.kured.iter_mut().for_each(|kured| {
                 if let Some(sentinel) = &mut kured.sentinel {
-                    sentinel.removed_at = stamp(run.input.now);
+                    sentinel.removed_at = Time::from(run.input.now);
                 }
             }),
         }
@@ -186,7 +186,7 @@ fn take_away(run: &mut Run<'_>, sentinel: &Sentinel, make: &ActionPod<'_>, take:
                 run.warn(text.clone());
                 run.tell(MessageKind::BackedOut, "warning", text);
             }
-            let removed_at = stamp(run.input.now);
+            let removed_at = Time::from(run.input.now);
             if let Some(sentinel) = run.kured_mut().sentinel.as_mut() {
                 sentinel.removed_at = removed_at;
             }
@@ -194,7 +194,7 @@ fn take_away(run: &mut Run<'_>, sentinel: &Sentinel, make: &ActionPod<'_>, take:
         }
         ActionPod::There(_) | ActionPod::Unreadable => {}
         ActionPod::Missing => {
-            let since = parse_time(run.status.step_started_at.as_ref());
+            let since = run.status.step_started_at.as_ref().and_then(Time::instant);
             if since.is_some_and(|since| run.input.now < after(since, LATE_CREATE_SECONDS)) {
                 // The pod that makes it may still come.
                 return run.look_again_in(LOOK_SECONDS);

@@ -5,9 +5,8 @@ use super::before_commit::returned;
 use super::held;
 use super::owned::is_proven;
 use super::run::{LOOK_SECONDS, Run, SOON_SECONDS, Target};
-use super::time::{after, parse_time, stamp};
 use super::verify::{booted_again, is_green, restamp};
-use crate::api::{Finding, GateId, Moment, Outcome, Phase};
+use crate::api::{Finding, GateId, Moment, Outcome, Phase, Time, after};
 use crate::facts::Node;
 
 pub(super) fn uncordoning(run: &mut Run<'_>) {
@@ -27,7 +26,7 @@ pub(super) fn uncordoning(run: &mut Run<'_>) {
     }
     if !run.is_marked_ours(node) {
         // In the next step, with the facts that Settling asks for.
-        run.status.cordon_off_at.get_or_insert_with(|| stamp(run.input.now));
+        run.status.cordon_off_at.get_or_insert_with(|| Time::from(run.input.now));
         if node.unschedulable {
             run.warn("the node is cordoned by somebody else; that cordon stays");
         }
@@ -52,7 +51,7 @@ pub(super) fn note_cordon(run: &mut Run<'_>, node: &Node) {
     if run.may_uncordon(node) || run.status.cordon_off_at.is_some() || (run.was_unschedulable() && node.unschedulable) {
         return;
     }
-    run.status.cordon_off_at = Some(stamp(run.input.now));
+    run.status.cordon_off_at = Some(Time::from(run.input.now));
     run.warn(match (run.was_unschedulable(), node.unschedulable) {
         (true, _) => "somebody took off the cordon that was there before",
         (false, true) => "somebody took our cordon over before the node was proven; that cordon stays",
@@ -85,7 +84,7 @@ pub(super) fn settling(run: &mut Run<'_>) {
         run.status.green_since = None;
         if progressed {
             let limit = run.status.limits.as_ref().map_or(0, |limits| limits.settle_seconds);
-            run.status.deadline = Some(stamp(after(run.input.now, limit)));
+            run.status.deadline = Some(Time::from(after(run.input.now, limit)));
         }
         if run.is_late() {
             let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
@@ -93,8 +92,8 @@ pub(super) fn settling(run: &mut Run<'_>) {
         }
         return run.look_again_in(LOOK_SECONDS);
     }
-    let since = parse_time(run.status.green_since.as_ref()).unwrap_or(run.input.now);
-    run.status.green_since = Some(stamp(since));
+    let since = run.status.green_since.as_ref().and_then(Time::instant).unwrap_or(run.input.now);
+    run.status.green_since = Some(Time::from(since));
     if run.input.now < after(since, run.settings().settle_for_seconds) {
         return run.look_again_in(LOOK_SECONDS.min(run.settings().settle_for_seconds.max(1)));
     }

@@ -4,8 +4,7 @@
 use super::before_commit::commit;
 use super::lock::{LOOK_AT_LOCK, Named};
 use super::run::Run;
-use super::time::{after, parse_time, stamp};
-use crate::api::{Outcome, Phase};
+use crate::api::{Outcome, Phase, Time, after};
 use crate::facts::Node;
 
 /// Grants of one run that kured may use up.
@@ -78,8 +77,8 @@ pub(super) fn lock_gone(run: &mut Run<'_>, node: &Node) -> bool {
         Named::Unknown(_) | Named::NoLock => return false,
         Named::No => {}
     }
-    let Some(since) = parse_time(kured.lock_gone_since.as_ref()) else {
-        run.kured_mut().lock_gone_since = Some(stamp(run.input.now));
+    let Some(since) = kured.lock_gone_since.as_ref().and_then(Time::instant) else {
+        run.kured_mut().lock_gone_since = Some(Time::from(run.input.now));
         run.look_again_in(1);
         return false;
     };

@@ -56,5 +56,5 @@ pub(crate) fn place_of<'a>(
 
 /// An unattended wish that could start if it were its turn.
 fn waits(one: &Maintenance) -> bool {
-    one.phase == Phase::Pending.as_str() && one.trigger == Trigger::Unattended.as_str() && !one.blocked
+    one.phase == Phase::Pending && one.trigger == Trigger::Unattended && !one.blocked
 }

@@ -3,13 +3,12 @@
 use super::before_commit::returned;
 use super::held;
 use super::run::{LOOK_SECONDS, Run, SOON_SECONDS, Target};
-use super::time::{after, parse_time, stamp};
-use super::{Act, canary, owned, settle};
+use super::{Act, canary, settle};
 use crate::api::record::MatrixRecord;
-use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason};
+use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Time, after};
 use crate::facts::{Item, Node, Observation};
 use crate::matrix::Probe;
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {
@@ -39,8 +38,9 @@ pub(super) fn step(run: &mut Run<'_>) {
             run.warn(format!("{} accepted it while the node is on hold: {release}", word.by));
         }
     }
-    let passes = run.is_late() && planted::is(Bug::TimeOutPasses);
-    if !(is_green(&findings) || passes) {
+    let passes = is_green(&findings);
+    mutant!(TimeOutPasses => let passes = passes || run.is_late());
+    if !passes {
         run.status.green_sweeps = 0;
         run.status.last_sweep = None;
         if run.is_late() {
@@ -70,7 +70,7 @@ pub(super) fn booted_again(run: &mut Run<'_>, node: &Node) -> bool {
 /// the field still says cordoned: the same write would otherwise cordon anew what a person uncordoned.
 pub(super) fn restamp(run: &mut Run<'_>, node: &Node) -> bool {
     let ours = run.is_marked_ours(node) && node.unschedulable && run.halt().is_free();
-    if ours && owned::owner_of(node).is_some_and(|owner| owner.term != run.input.term) {
+    if ours && node.owner().is_some_and(|owner| owner.term != run.input.term) {
         run.act(Act::Cordon {
             node: node.metadata.name.clone(),
             resource_version: node.metadata.resource_version.clone(),
@@ -91,8 +91,9 @@ pub(super) fn note_matrix(run: &mut Run<'_>) {
 
 /// Hold and halt do not make it red; they only keep the cordon.
 pub(super) fn is_green(findings: &[Finding]) -> bool {
-    let heeded = |gate| gate != GateId::KubeletReachability || !planted::is(Bug::RedTunnelPasses);
-    !findings.iter().any(|finding| finding.stops() && finding.gate != GateId::Control && heeded(finding.gate))
+    let blocking = || findings.iter().filter(|finding| finding.stops() && finding.gate != GateId::Control);
+    mutant!(RedTunnelPasses => return blocking().all(|finding| finding.gate == GateId::KubeletReachability));
+    blocking().next().is_none()
 }
 
 fn hold_red(run: &mut Run<'_>, findings: &[Finding]) {
@@ -133,16 +134,16 @@ fn green(run: &mut Run<'_>, node: &Node) {
     if run.status.green_sweeps < needed {
         let matrix = run.input.facts.matrix.known();
         let swept = matrix.map_or(run.input.now, |matrix| matrix.swept_at);
-        let last = parse_time(run.status.last_sweep.as_ref());
+        let last = run.status.last_sweep.as_ref().and_then(Time::instant);
         // What was swept before the node came back proves nothing.
-        let since = parse_time(run.status.returned_at.as_ref()).is_none_or(|returned| swept >= returned);
+        let since = run.status.returned_at.as_ref().and_then(Time::instant).is_none_or(|returned| swept >= returned);
         let counts = last.is_none_or(|last| swept >= after(last, run.settings().sweep_interval_seconds));
         if since && counts {
             run.status.green_sweeps += 1;
             // Probe `pod-log` repeats answers, each pair at its own pace: none that is known by now may count again.
             // Records have whole seconds, so this one is rounded up.
             let repeats = matrix.is_some_and(|matrix| matrix.probe == Probe::PodLog);
-            run.status.last_sweep = Some(stamp(if repeats { after(run.input.now, 1) } else { swept }));
+            run.status.last_sweep = Some(Time::from(if repeats { after(run.input.now, 1) } else { swept }));
         }
     }
     if run.status.green_sweeps < needed {

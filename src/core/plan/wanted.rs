@@ -2,7 +2,6 @@
 
 use std::collections::BTreeSet;
 
-use super::phase_of;
 use crate::api::record::Maintenance;
 use crate::api::{Action, Moment, Outcome, Phase, SourceId};
 use crate::config::Settings;
@@ -46,7 +45,7 @@ pub fn wanted_again(record: &Maintenance, awaits: &Awaits) -> Wanted {
 /// What must be read before [`super::step`] is called for this record, whose drain waits for what the last step said.
 #[must_use]
 pub fn wanted(record: &Maintenance, settings: &Settings, awaits: Option<&Awaits>) -> Wanted {
-    let phase = phase_of(record);
+    let phase = record.phase();
     let mut sources = moment_of(phase).map_or_else(BTreeSet::new, |moment| gates::sources_of(moment, settings));
     // Who is cordoned, who booted anew, who said halt: asked in every phase.
     sources.extend([SourceId::Nodes, SourceId::ConfigMaps]);
@@ -87,7 +86,7 @@ pub fn wanted(record: &Maintenance, settings: &Settings, awaits: Option<&Awaits>
     if had_canary || (settings.canary.enabled && phase == Phase::Verifying) {
         sources.insert(SourceId::CanaryPods);
     }
-    let by_kured = record.spec.action == Action::Kured.as_str();
+    let by_kured = record.spec.action == Action::Kured;
     let closing = kured.is_some_and(|kured| kured.closing.is_some());
     if closing || (by_kured && matches!(phase, Phase::Pending | Phase::Returning | Phase::BackingOut)) {
         // kured's own pod there: a new process has forgotten what it was granted.
@@ -140,8 +139,7 @@ mod tests {
         ];
         for (row, phase, awaits, read) in rows {
             let mut record = Maintenance::new("a", MaintenanceSpec::default());
-            record.status =
-                Some(MaintenanceStatus { phase: phase.as_str().to_owned(), ..MaintenanceStatus::default() });
+            record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
             let wanted = wanted(&record, &settings, awaits.as_ref());
             assert_eq!(wanted.sources.contains(&SourceId::UnscheduledPods), read, "{row}");
         }

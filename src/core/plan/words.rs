@@ -7,7 +7,7 @@ use super::run::Run;
 use crate::api::record::Word;
 use crate::api::{Action, Document, Halt, Hold, MessageKind, Phase, is_over, names};
 use crate::facts::{ConfigMap, Item, Node, Source};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 /// A halt or a hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -46,8 +46,8 @@ impl Run<'_> {
                 Item::Malformed(_) => return unreadable("whether maint is halted could not be understood"),
             }
         }
+        mutant!(IgnoresHalt => return Standing::Free);
         match text.map(|text| Halt::parse(text)) {
-            _ if planted::is(Bug::IgnoresHalt) => Standing::Free,
             None => Standing::Free,
             Some(Ok(halt)) if is_over(halt.until, self.input.now) => Standing::Free,
             Some(Ok(halt)) => Standing::Said(halt.by),
@@ -57,8 +57,8 @@ impl Run<'_> {
 
     /// Whether somebody holds the node back.
     pub(super) fn hold_on(&self, node: &Node) -> Standing {
+        mutant!(IgnoresHold => return Standing::Free);
         match node.metadata.annotations.get(names::ANNOTATION_HOLD).map(|text| Hold::parse(text)) {
-            _ if planted::is(Bug::IgnoresHold) => Standing::Free,
             None => Standing::Free,
             Some(Ok(hold)) if is_over(hold.until, self.input.now) => Standing::Free,
             Some(Ok(hold)) => Standing::Said(hold.by),
@@ -68,8 +68,8 @@ impl Run<'_> {
 
     /// After commit a halt lets nothing be written to the node: says so, and whether it is so.
     pub(super) fn waits_for_unhalt(&mut self, what: &str) -> bool {
+        mutant!(UncordonsUnderHalt => return false);
         match self.halt() {
-            _ if planted::is(Bug::UncordonsUnderHalt) => return false,
             Standing::Free => return false,
             Standing::Said(by) => self.status.message = format!("{what}; halted by {by}: nothing moves until unhalt"),
             Standing::Unreadable(why) => self.status.message = format!("{what}; nothing moves: {why}"),

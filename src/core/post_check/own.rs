@@ -14,11 +14,7 @@ const CONTROLLER_SECONDS: i64 = 40;
 
 /// `a, b, c, d, e and 2 more`
 pub(crate) fn some_of(names: &[&str]) -> String {
-    let shown = names.iter().take(SHOWN).copied().collect::<Vec<_>>().join(", ");
-    match names.len().saturating_sub(SHOWN) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
-    }
+    crate::text::list(names, SHOWN)
 }
 
 /// The nodes that are judged: those that were asked for, all control-plane nodes, none that the settings leave out.

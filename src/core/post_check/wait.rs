@@ -1,8 +1,7 @@
 //! How long a post-check waits: until everything is well and stayed so, or until its time is over.
 
+use crate::api::Verdict;
 use std::time::Duration;
-
-use crate::gates::Verdict;
 
 /// What to do next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

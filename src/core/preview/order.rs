@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::{Input, records};
 use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
-use crate::api::{Phase, Trigger};
+use crate::api::{Lenient, Phase, Trigger};
 use crate::facts::{Item, Maintenance};
 use crate::plan::{Place, annotated_nodes, place_of};
 
@@ -33,7 +33,7 @@ pub struct InFlight {
     /// The record.
     pub record: String,
     /// Its phase.
-    pub phase: String,
+    pub phase: Lenient<Phase>,
 }
 
 impl InFlight {
@@ -63,7 +63,7 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
         Ok(items) => {
             let good = || items.iter().filter_map(|item| if let Item::Good(one) = item { Some(one) } else { None });
             let bad = items.iter().find_map(|item| if let Item::Malformed(bad) = item { Some(bad) } else { None });
-            let waiting = good().filter(|one| one.phase == Phase::Pending.as_str()).collect();
+            let waiting = good().filter(|one| one.phase == Phase::Pending).collect();
             let in_flight = good().filter(|one| one.in_flight()).map(InFlight::of).collect();
             (waiting, in_flight, bad.map(|bad| format!("{} could not be understood, and may come first", bad.object)))
         }
@@ -85,7 +85,7 @@ fn written_down(record: &Maintenance) -> Candidate {
         wish: Some(format!("{}, {}", record.metadata.name, record.trigger)),
         record: Some(record.metadata.name.clone()),
         since: record.created,
-        manual: record.trigger == Trigger::Manual.as_str(),
+        manual: record.trigger == Trigger::Manual,
     }
 }
 

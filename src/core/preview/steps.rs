@@ -5,8 +5,9 @@ use serde::Serialize;
 use super::Drain;
 use crate::api::{Action, Phase, Strategy};
 use crate::config::Settings;
-use crate::drain::{count, length};
+use crate::drain::length;
 use crate::gates::GateInput;
+use crate::text::count;
 
 /// One step of a run.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

@@ -3,8 +3,10 @@
 use jiff::Timestamp;
 use serde::Serialize;
 
-use crate::api::{Evidence, Finding, GateId, Moment, Outlook, Reason, SourceId, Status, Strategy, Trigger, names};
-use crate::gates::{GATES, Verdict};
+use crate::api::{
+    Evidence, Finding, GateId, Moment, Outlook, Reason, SourceId, Status, Strategy, Trigger, Verdict, names,
+};
+use crate::gates::GATES;
 
 /// What was asked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

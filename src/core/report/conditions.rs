@@ -3,29 +3,28 @@
 use jiff::Timestamp;
 
 use crate::api::record::{ConditionRecord, MaintenanceStatus};
-use crate::api::{GateId, Outcome, Phase, Status};
-use crate::plan::stamp;
+use crate::api::{GateId, Outcome, Phase, Status, Strategy, Time};
 
 /// Sets every condition that we own; the transition time moves only when the status does.
 pub(crate) fn update(status: &mut MaintenanceStatus, now: Timestamp) {
-    let phase: Phase = status.phase.parse().unwrap_or(Phase::Held);
+    let phase: Phase = status.phase.get().unwrap_or(Phase::Held);
     let rows: [(&str, &str); 8] = [
         ("Ready", truth(phase == Phase::Succeeded)),
         ("Reconciling", truth(!phase.is_terminal() && phase != Phase::Held)),
         ("Stalled", truth(matches!(phase, Phase::Held | Phase::Failed | Phase::Cancelled))),
         ("GatesPassed", gates_passed(phase, status)),
-        ("Drained", if status.strategy == "drain" { truth(past_drain(phase, status)) } else { "Unknown" }),
+        ("Drained", if status.strategy == Strategy::Drain { truth(past_drain(phase, status)) } else { "Unknown" }),
         ("Rebooted", if status.reboots { truth(rebooted(status)) } else { "Unknown" }),
         ("KubeletReachable", reachable(phase, status)),
         ("Settled", truth(phase == Phase::Succeeded)),
     ];
-    let reason = if status.outcome.is_empty() { status.phase.clone() } else { status.outcome.clone() };
+    let reason = if status.outcome.is_empty() { status.phase.to_string() } else { status.outcome.clone() };
     for (kind, value) in rows {
         let known = status.conditions.iter_mut().find(|condition| condition.kind == kind);
         match known {
             Some(condition) => {
                 if condition.status != value {
-                    condition.last_transition_time = stamp(now);
+                    condition.last_transition_time = Time::from(now);
                     value.clone_into(&mut condition.status);
                 }
                 condition.reason.clone_from(&reason);
@@ -37,7 +36,7 @@ pub(crate) fn update(status: &mut MaintenanceStatus, now: Timestamp) {
                 status: value.to_owned(),
                 reason: reason.clone(),
                 message: status.message.clone(),
-                last_transition_time: stamp(now),
+                last_transition_time: Time::from(now),
                 observed_generation: status.observed_generation,
             }),
         }

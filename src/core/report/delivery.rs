@@ -7,11 +7,9 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use crate::api::record::{OutboxEntry, PendingDelivery};
-use crate::plan::stamp;
+use crate::api::Time;
+use crate::api::record::{GIVE_UP_SECONDS, OutboxEntry, PendingDelivery};
 
-/// Seconds from the first try of a message to giving it up, and the age at which one is too old to be begun.
-pub const GIVE_UP_SECONDS: i64 = 24 * 3_600;
 /// Seconds after the first, second ... failed try; the last one repeats.
 pub const BACKOFF_SECONDS: [i64; 5] = [5, 30, 120, 600, 1_800];
 /// Seconds that a receiver's own `Retry-After` may ask for at most.
@@ -73,8 +71,8 @@ pub fn next(outbox: &[OutboxEntry], receiver: &str, now: Timestamp) -> Next {
         let news =
             || outbox.iter().skip(index + 1).any(|later| is_between(&later.created_at, &pending.last_attempt_at, now));
         // A time that cannot be read is no reason to be silent.
-        return match pending.next_attempt_at.parse::<Timestamp>() {
-            Ok(at) if at > now && !news() => Next::Wait(at),
+        return match pending.next_attempt_at.instant() {
+            Some(at) if at > now && !news() => Next::Wait(at),
             _ => Next::Send(index),
         };
     }
@@ -103,13 +101,13 @@ fn first_try(entry: &OutboxEntry, now: Timestamp) -> FirstTry {
 }
 
 /// Seconds since a time in a record; zero if it is none, or ahead.
-fn age_seconds(text: &str, now: Timestamp) -> i64 {
-    text.parse::<Timestamp>().map_or(0, |at| now.duration_since(at).as_secs().max(0))
+fn age_seconds(time: &Time, now: Timestamp) -> i64 {
+    time.instant().map_or(0, |at| now.duration_since(at).as_secs().max(0))
 }
 
 /// After `start`, and not ahead of now: another leader's clock must not make news out of every look.
-fn is_between(text: &str, start: &str, now: Timestamp) -> bool {
-    matches!((text.parse::<Timestamp>(), start.parse::<Timestamp>()), (Ok(at), Ok(start)) if start < at && at <= now)
+fn is_between(time: &Time, start: &Time, now: Timestamp) -> bool {
+    matches!((time.instant(), start.instant()), (Some(at), Some(start)) if start < at && at <= now)
 }
 
 /// Writes down how a try ended. The only caller that counts is the record's writer.
@@ -118,7 +116,7 @@ pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Tim
     let mut pending = known.map_or_else(
         || PendingDelivery {
             receiver: receiver.to_owned(),
-            first_attempt_at: stamp(now),
+            first_attempt_at: Time::from(now),
             ..PendingDelivery::default()
         },
         |index| entry.pending.remove(index),
@@ -126,9 +124,9 @@ pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Tim
     if *attempt != Attempt::TooOld {
         entry.attempts += 1;
         pending.attempts += 1;
-        pending.last_attempt_at = stamp(now);
+        pending.last_attempt_at = Time::from(now);
     }
-    pending.next_attempt_at = String::new();
+    pending.next_attempt_at = Time::default();
     let error = match attempt {
         Attempt::Delivered => {
             if !entry.delivered_to.iter().any(|name| name == receiver) {
@@ -146,7 +144,7 @@ pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Tim
             } else {
                 let wait = backoff_seconds(pending.attempts).max(retry_after_seconds.unwrap_or(0));
                 let wait = SignedDuration::from_secs(wait.min(RETRY_AFTER_MAX_SECONDS));
-                pending.next_attempt_at = stamp(now.saturating_add(wait).unwrap_or(Timestamp::MAX));
+                pending.next_attempt_at = Time::from(now.saturating_add(wait).unwrap_or(Timestamp::MAX));
                 format!("{receiver}: {error}")
             }
         }
@@ -205,7 +203,7 @@ mod tests {
             id: id.to_owned(),
             kind: "started".to_owned(),
             severity: "info".to_owned(),
-            created_at: stamp(later(created)),
+            created_at: Time::from(later(created)),
             ..OutboxEntry::default()
         }
     }
@@ -283,11 +281,7 @@ mod tests {
                 Next::Nothing,
             ),
             ("queued by a clock ahead of ours", vec![entry("1", 500)], Next::Send(0)),
-            (
-                "a time that is none",
-                vec![OutboxEntry { created_at: "soon".to_owned(), ..entry("1", 0) }],
-                Next::Send(0),
-            ),
+            ("a time that is none", vec![OutboxEntry { created_at: "soon".into(), ..entry("1", 0) }], Next::Send(0)),
         ];
         for (name, outbox, wanted) in rows {
             assert_eq!(next(&outbox, "team", now()), wanted, "{name}");

@@ -4,11 +4,11 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::check::Origin;
-use super::paint::{Paint, tame};
+use super::paint::Paint;
 use super::text::push;
-use crate::api::{Evidence, Reason, Status, names};
+use crate::api::{Evidence, Reason, Status, Verdict, names};
 use crate::doctor::{Answer, Family, FamilyId};
-use crate::gates::Verdict;
+use crate::text::tame;
 
 /// Pieces of evidence that text shows an answer; all of them are in the JSON.
 const EVIDENCE_LINES: usize = 5;

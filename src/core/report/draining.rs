@@ -1,9 +1,8 @@
 //! How far a drain is, from what its record says: for who watches it.
 
-use super::paint::tame;
 use crate::api::Phase;
 use crate::api::record::Maintenance;
-use crate::plan::phase_of;
+use crate::text::tame;
 
 /// Waits for its turn behind an earlier wave, whose name follows: see [`crate::drain::Wait`].
 const BEHIND: &str = " waits for the pods before it (";
@@ -29,7 +28,7 @@ pub(super) type Key = (i64, Option<String>, Option<String>);
 impl Progress {
     /// The progress of a record that drains.
     pub(super) fn of(record: &Maintenance) -> Option<Self> {
-        let drain = record.status.as_ref()?.drain.as_ref().filter(|_| phase_of(record) == Phase::Draining)?;
+        let drain = record.status.as_ref()?.drain.as_ref().filter(|_| record.phase() == Phase::Draining)?;
         let behind = |line: &&String| line.contains(BEHIND);
         let wave = drain.waiting.iter().find(behind).and_then(|line| wave_of(line));
         let held = |line: &&String| !behind(line) && !ON_THEIR_WAY.iter().any(|on| line.contains(on));

@@ -12,11 +12,10 @@ use jiff::Timestamp;
 
 use super::why;
 use crate::api::record::{FindingRecord, Maintenance, MaintenanceReport, MaintenanceStatus};
-use crate::api::{Phase, Reason, ReportKind, Status, names};
-use crate::gates::Verdict;
+use crate::api::{Phase, Reason, ReportKind, Status, Time, Verdict, names};
 use crate::monitor::verdict_of;
-use crate::plan::{parse_time, phase_of, stamp};
 use crate::state::Unreadable;
+use crate::text::hash;
 
 /// A gate that still holds a run up is told again after this long, in seconds.
 pub const AGAIN_SECONDS: i64 = 600;
@@ -134,7 +133,7 @@ struct Told {
 pub fn changes(record: &Maintenance, old: Option<&MaintenanceStatus>, new: &MaintenanceStatus) -> Vec<EventNote> {
     let old_phase = old.map_or("", |status| status.phase.as_str());
     let mut told = Vec::new();
-    if old_phase != new.phase {
+    if old_phase != new.phase.as_str() {
         told.extend(entered(record, new));
     }
     let (was, is) = (old.and_then(halted), halted(new));
@@ -151,8 +150,10 @@ pub fn changes(record: &Maintenance, old: Option<&MaintenanceStatus>, new: &Main
 /// What holds a run up now, before commit: each gate that does, under its own reason.
 #[must_use]
 pub fn standing(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp) -> Vec<EventNote> {
-    let before_commit = matches!(phase_of(record), Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting);
-    let Some(since) = parse_time(status.blocked_since.as_ref()).filter(|_| before_commit) else { return Vec::new() };
+    let before_commit = matches!(record.phase(), Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting);
+    let Some(since) = status.blocked_since.as_ref().and_then(Time::instant).filter(|_| before_commit) else {
+        return Vec::new();
+    };
     let count = 1 + now.duration_since(since).as_secs().max(0) / AGAIN_SECONDS;
     let stops = |finding: &&FindingRecord| {
         [Status::Block, Status::Unknown].iter().any(|status| finding.status == status.as_str())
@@ -162,7 +163,7 @@ pub fn standing(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp
         action: if finding.status == Status::Block.as_str() { "GateBlocks" } else { "GateIsUnknown" },
         warning: true,
         note: format!("{} holds up the maintenance of {}: {}", finding.gate, record.spec.node_name, why_not(finding)),
-        key: format!("{} {} {}", finding.gate, status.phase, stamp(since)),
+        key: format!("{} {} {}", finding.gate, status.phase, Time::from(since)),
         at: since,
         count,
     });
@@ -235,7 +236,7 @@ pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Tim
 }
 
 fn phase_of_status(status: &MaintenanceStatus) -> Option<Phase> {
-    status.phase.parse().ok()
+    status.phase.get().ok()
 }
 
 /// The Event of a phase that began.
@@ -262,31 +263,31 @@ fn entered(record: &Maintenance, status: &MaintenanceStatus) -> Option<Told> {
         _ if status.outcome.is_empty() => status.message.clone(),
         _ => format!("{}: {}", status.outcome, status.message),
     };
-    let at = parse_time(status.step_started_at.as_ref())?;
+    let at = status.step_started_at.as_ref().and_then(Time::instant)?;
     Some(Told {
         reason: reason.as_str().to_owned(),
         action: phase.as_str(),
         warning,
         note: format!("{}: {why}", spec.node_name),
-        key: stamp(at),
+        key: Time::from(at).to_string(),
         at,
         count: 1,
     })
 }
 
 fn asker(record: &Maintenance) -> &str {
-    if record.spec.requested_by.is_empty() { &record.spec.trigger } else { &record.spec.requested_by }
+    if record.spec.requested_by.is_empty() { record.spec.trigger.as_str() } else { &record.spec.requested_by }
 }
 
 /// Since when a run at work is halted, and what is said of it. Before commit the record keeps the instant; after it the
 /// gate goes on to say so. A wish that a halt holds up is told like any other gate.
 fn halted(status: &MaintenanceStatus) -> Option<(Timestamp, String)> {
     let phase = phase_of_status(status).filter(|phase| phase.is_in_flight())?;
-    if let Some(since) = parse_time(status.halted_since.as_ref()) {
+    if let Some(since) = status.halted_since.as_ref().and_then(Time::instant) {
         return Some((since, status.message.clone()));
     }
     let finding = status.findings.iter().find(|finding| finding.reason == Reason::Halted.as_str())?;
-    let since = parse_time(finding.since.as_ref()).filter(|_| phase.is_committed())?;
+    let since = finding.since.as_ref().and_then(Time::instant).filter(|_| phase.is_committed())?;
     Some((since, finding.message.clone()))
 }
 
@@ -297,7 +298,7 @@ fn halt(reason: EventReason, since: Timestamp, note: String, status: &Maintenanc
         action,
         warning: reason == EventReason::Halted,
         note,
-        key: stamp(since),
+        key: Time::from(since).to_string(),
         at: since,
         count: 1,
     }
@@ -352,11 +353,6 @@ fn cut(text: &str) -> String {
     }
     let end = (0..=MAX_NOTE - 3).rev().find(|end| text.is_char_boundary(*end)).unwrap_or(0);
     format!("{}...", &text[..end])
-}
-
-/// FNV-1a, 64 bits: the same in every process and version.
-pub(crate) fn hash(text: &str) -> u64 {
-    text.bytes().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(byte)).wrapping_mul(0x0100_0000_01b3))
 }
 
 #[cfg(test)]

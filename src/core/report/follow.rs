@@ -4,12 +4,11 @@ use jiff::Timestamp;
 
 use super::draining::{Key, Progress};
 use super::kured;
-use super::paint::tame;
 use super::story::waits_for_done;
 use super::table::length;
-use crate::api::Phase;
 use crate::api::record::{FindingRecord, Maintenance, TimelineEntry};
-use crate::plan::{parse_time, phase_of};
+use crate::api::{Phase, Time};
+use crate::text::tame;
 
 /// Remembers what was told already.
 #[derive(Debug, Clone)]
@@ -49,15 +48,15 @@ impl Follow {
             .after_last(&status.timeline)
             .iter()
             .map(|entry| {
-                let at = parse_time(Some(&entry.at)).unwrap_or(now);
-                (Some(at), format!("{}: {}", tame(&entry.phase), tame(&entry.message)))
+                let at = entry.at.instant().unwrap_or(now);
+                (Some(at), format!("{}: {}", tame(entry.phase.as_str()), tame(&entry.message)))
             })
             .collect();
         if let Some(last) = status.timeline.last() {
             self.last = Some(last.clone());
         }
         let worst = status.findings.first().filter(|finding| stops(finding));
-        if phase_of(record) == Phase::Pending
+        if record.phase() == Phase::Pending
             && let Some(finding) = worst
         {
             // Ages in sentences change with every look; another gate or reason is news.
@@ -70,7 +69,7 @@ impl Follow {
         let of_kured = kured::waits_for(record);
         let key = of_kured.as_ref().map(|wait| wait.key);
         if let Some(wait) = of_kured.filter(|_| key != self.kured) {
-            lines.push((Some(now), format!("{}: {}", phase_of(record), wait.shown(now))));
+            lines.push((Some(now), format!("{}: {}", record.phase(), wait.shown(now))));
         }
         self.kured = key;
         if let Some(progress) = Progress::of(record)
@@ -95,7 +94,7 @@ impl Follow {
     pub fn live(&self, record: &Maintenance, now: Timestamp) -> String {
         let elapsed = self.elapsed(now);
         let Some(status) = &record.status else { return format!("{elapsed} no leader has taken it yet") };
-        let phase = phase_of(record);
+        let phase = record.phase();
         let mut line = format!("{elapsed} {phase}");
         if phase == Phase::Pending {
             match status.findings.first().filter(|finding| stops(finding)) {
@@ -121,7 +120,7 @@ impl Follow {
         if status.halted_since.is_some() {
             return format!("{line}, halted: until `maint unhalt`");
         }
-        if let Some(deadline) = parse_time(status.deadline.as_ref()) {
+        if let Some(deadline) = status.deadline.as_ref().and_then(Time::instant) {
             let left = deadline.duration_since(now).as_secs();
             let until = if left > 0 { format!("{} left", length(left)) } else { "passed".to_owned() };
             // While pods are awaited the columns are for them.

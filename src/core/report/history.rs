@@ -5,11 +5,10 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use serde::Serialize;
 
-use super::paint::tame;
 use super::table::{length, table};
-use crate::api::names;
 use crate::api::record::Maintenance;
-use crate::plan::{parse_time, phase_of};
+use crate::api::{Lenient, Phase, Time, names};
+use crate::text::tame;
 
 /// The answer of `maint history`: additive within `maint.dev/v1`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -40,7 +39,7 @@ pub struct HistoryEntry {
     /// When it was created.
     pub created: Option<Timestamp>,
     /// The phase.
-    pub phase: String,
+    pub phase: Lenient<Phase>,
     /// Why it ended or waits.
     pub outcome: String,
     /// Seconds from creation to the end; none while it is not over.
@@ -75,10 +74,10 @@ fn created(record: &Maintenance) -> Option<Timestamp> {
 
 impl HistoryEntry {
     fn of(record: &Maintenance) -> Self {
-        let phase = phase_of(record);
+        let phase = record.phase();
         let status = record.status.as_ref();
         // A terminal phase is entered once, so its beginning is the end.
-        let ended = parse_time(status.and_then(|status| status.step_started_at.as_ref()));
+        let ended = status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
         let seconds = match (ended.filter(|_| phase.is_terminal()), created(record)) {
             (Some(ended), Some(created)) => Some(ended.duration_since(created).as_secs().max(0)),
             _ => None,
@@ -88,7 +87,7 @@ impl HistoryEntry {
             node: record.spec.node_name.clone(),
             scope: record.spec.scope.clone(),
             created: created(record),
-            phase: phase.as_str().to_owned(),
+            phase: phase.into(),
             outcome: status.map(|status| status.outcome.clone()).unwrap_or_default(),
             seconds,
             requested_by: record.spec.requested_by.clone(),
@@ -106,7 +105,7 @@ pub fn history(report: &History) -> String {
     let mut rows = vec![["CREATED", "NAME", "NODE", "SCOPE", "RESULT", "TOOK", "MESSAGE"].map(str::to_owned).to_vec()];
     for item in &report.items {
         let result =
-            if item.outcome.is_empty() { item.phase.clone() } else { format!("{} ({})", item.phase, item.outcome) };
+            if item.outcome.is_empty() { item.phase.to_string() } else { format!("{} ({})", item.phase, item.outcome) };
         rows.push(vec![
             item.created.map_or_else(|| "-".to_owned(), |at| at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()),
             tame(&item.name),

@@ -2,11 +2,10 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::paint::tame;
 use super::table::length;
 use crate::api::record::{KuredRecord, Maintenance, MaintenanceStatus};
-use crate::api::{Action, Asked, Document, Phase, QuestionSource, Status, names};
-use crate::plan::{parse_time, phase_of};
+use crate::api::{Action, Asked, Document, Phase, QuestionSource, Status, Time, names};
+use crate::text::tame;
 
 /// What a run waits for from kured.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -33,7 +32,7 @@ impl Wait {
 }
 
 fn is_kureds(record: &Maintenance) -> bool {
-    record.spec.action == Action::Kured.as_str()
+    record.spec.action == Action::Kured
 }
 
 /// The last question that somebody heard.
@@ -49,7 +48,7 @@ fn known(record: &Maintenance) -> Option<(&MaintenanceStatus, &KuredRecord)> {
 /// What it waits for from kured now, if it is kured that it waits for.
 pub(super) fn waits_for(record: &Maintenance) -> Option<Wait> {
     let (status, kured) = known(record)?;
-    let phase = phase_of(record);
+    let phase = record.phase();
     let period = SignedDuration::from_secs(kured.period_seconds);
     let within = |from: Option<Timestamp>| {
         from.filter(|_| kured.period_seconds > 0).and_then(|from| from.checked_add(period).ok())
@@ -66,13 +65,13 @@ pub(super) fn waits_for(record: &Maintenance) -> Option<Wait> {
             }
             if let Some(intent) = &status.intent {
                 let text = "granted, kured acts at its next look".to_owned();
-                return wait("granted", text, within(parse_time(Some(&intent.at))));
+                return wait("granted", text, within(intent.at.instant()));
             }
             if stopped {
                 return None;
             }
-            let put_on = kured.sentinel.as_ref().and_then(|sentinel| parse_time(Some(&sentinel.asked_at)));
-            let from = put_on.or_else(|| parse_time(status.step_started_at.as_ref()));
+            let put_on = kured.sentinel.as_ref().and_then(|sentinel| sentinel.asked_at.instant());
+            let from = put_on.or_else(|| status.step_started_at.as_ref()?.instant());
             wait("question", "waits for kured's question".to_owned(), within(from))
         }
         Phase::Returning if kured.seen_lock.is_some() => {
@@ -85,7 +84,7 @@ pub(super) fn waits_for(record: &Maintenance) -> Option<Wait> {
 
 /// Whether a run that is over still holds kured's lock, since a withdrawn grant is not known to be spent.
 pub(super) fn left_behind(record: &Maintenance) -> bool {
-    phase_of(record).is_terminal() && known(record).is_some_and(|(_, kured)| kured.closing.is_some())
+    record.phase().is_terminal() && known(record).is_some_and(|(_, kured)| kured.closing.is_some())
 }
 
 /// The rows of the section `kured` of a story: what, and what is known of it.
@@ -104,7 +103,7 @@ pub(super) fn rows(record: &Maintenance, now: Timestamp) -> Vec<Vec<String>> {
         row("looks", format!("every {} s", kured.period_seconds));
     }
     if let Some(sentinel) = &kured.sentinel {
-        let end = match (sentinel.removed_at.is_empty(), phase_of(record).is_terminal()) {
+        let end = match (sentinel.removed_at.is_empty(), record.phase().is_terminal()) {
             (false, _) => format!("gone since {}", sentinel.removed_at),
             (true, true) => "being taken away".to_owned(),
             (true, false) => "taken away when the run is over".to_owned(),
@@ -145,13 +144,13 @@ fn grant(record: &Maintenance, status: &MaintenanceStatus, kured: &KuredRecord) 
 }
 
 fn lock(record: &Maintenance, kured: &KuredRecord, now: Timestamp) -> Option<String> {
-    let over = phase_of(record).is_terminal();
-    let ours = |at: &str| match parse_time(Some(&at.to_owned())) {
+    let over = record.phase().is_terminal();
+    let ours = |at: &Time| match at.instant() {
         Some(from) => format!("ours since {at}, for {}", length(now.duration_since(from).as_secs())),
         None => format!("ours since {at}"),
     };
     if let Some(closing) = &kured.closing {
-        return Some(closing.taken_at.as_deref().map_or_else(|| "not ours yet".to_owned(), ours));
+        return Some(closing.taken_at.as_ref().map_or_else(|| "not ours yet".to_owned(), ours));
     }
     if let Some(gone) = &kured.lock_gone_since {
         return Some(format!("gone since {gone} with the same boot"));
@@ -160,7 +159,7 @@ fn lock(record: &Maintenance, kured: &KuredRecord, now: Timestamp) -> Option<Str
         let when = if created.is_empty() { String::new() } else { format!(" at {created}") };
         return Some(format!("taken by kured{when}"));
     }
-    let held = kured.held_since.as_deref()?;
+    let held = kured.held_since.as_ref()?;
     let finalizers = record.metadata.finalizers.as_ref().is_none_or(Vec::is_empty);
     Some(if over && finalizers { format!("was ours from {held}, given back") } else { ours(held) })
 }

@@ -4,11 +4,12 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::check::Origin;
-use super::paint::{Paint, tame};
+use super::paint::Paint;
 use super::text::{push, since};
 use crate::api::{Status, names};
 use crate::kured::lock::{Format, MANUAL};
 use crate::kured::{Holder, Place, Seen};
+use crate::text::tame;
 
 /// All locks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

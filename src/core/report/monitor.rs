@@ -2,15 +2,14 @@
 
 use jiff::Timestamp;
 
-use super::paint::{Paint, tame};
+use super::paint::Paint;
 use super::post_check::push_lines;
 use super::text::{push, since};
 use super::{LineReport, story};
 use crate::api::record::{FindingRecord, MaintenanceReport};
-use crate::api::{Evidence, Reason, ReportKind, Status};
-use crate::gates::Verdict;
+use crate::api::{Evidence, Reason, ReportKind, Status, Time, Verdict};
 use crate::monitor::{acceptance, verdict_of};
-use crate::plan::parse_time;
+use crate::text::tame;
 
 pub(super) fn text(report: &MaintenanceReport, paint: Paint, now: Timestamp) -> String {
     let name = report.metadata.name.as_deref().unwrap_or_default();
@@ -24,7 +23,7 @@ pub(super) fn text(report: &MaintenanceReport, paint: Paint, now: Timestamp) -> 
     };
     let mut context = vec![name.to_owned()];
     context.extend(report.metadata.creation_timestamp.as_ref().map(|at| format!("begun {} ago", since(at.0, now))));
-    context.extend(parse_time(Some(&status.made_at)).map(|at| format!("last changed {} ago", since(at, now))));
+    context.extend(status.made_at.instant().map(|at| format!("last changed {} ago", since(at, now))));
     context.extend(check.deadline.filter(|_| status.verdict.is_empty()).map(|at| format!("turns red at {at}")));
     let mut text = String::new();
     push(&mut text, &format!("{} {}", paint.status(worth, word), tame(&status.message)));
@@ -52,8 +51,8 @@ fn line(kept: &FindingRecord) -> LineReport {
         message: kept.message.clone(),
         evidence: kept.evidence.iter().map(Evidence::from).collect(),
         evidence_left_out: kept.evidence_left_out.and_then(|count| count.try_into().ok()).unwrap_or(0),
-        since: parse_time(kept.since.as_ref()),
-        until: kept.outlook.as_ref().and_then(|outlook| parse_time(outlook.wait_ends.as_ref())),
+        since: kept.since.as_ref().and_then(Time::instant),
+        until: kept.outlook.as_ref().and_then(|outlook| outlook.wait_ends.as_ref()).and_then(Time::instant),
         hint: Some(tame(&format!("maint explain {}", kept.reason))),
     }
 }

@@ -71,19 +71,6 @@ impl Paint {
     }
 }
 
-/// Text from the cluster without anything that steers a terminal: control characters become `\u{..}`.
-#[must_use]
-pub fn tame(text: &str) -> String {
-    text.chars()
-        .flat_map(|c| {
-            // Right-to-left overrides and their like reorder what is read, so they are shown as escapes too.
-            let steers = c.is_control()
-                || matches!(c, '\u{200b}'..='\u{200f}' | '\u{202a}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
-            if steers { c.escape_default().collect::<Vec<_>>() } else { vec![c] }
-        })
-        .collect()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -102,10 +89,5 @@ mod tests {
     fn a_colour_is_always_closed_and_plain_text_has_none() {
         assert_eq!(Paint { glyphs: Glyphs::Unicode, colour: true }.mark(Status::Pass), "\u{1b}[32m√\u{1b}[0m");
         assert_eq!(Paint::PLAIN.mark(Status::Block), "×");
-    }
-
-    #[test]
-    fn text_from_the_cluster_cannot_steer_a_terminal() {
-        assert_eq!(tame("a\u{1b}[2Jb\nc\u{202e}d é"), "a\\u{1b}[2Jb\\nc\\u{202e}d é");
     }
 }

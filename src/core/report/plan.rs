@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::check::{FindingReport, NotAsked, Origin};
-use crate::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, names};
-use crate::drain::{self, count};
-use crate::gates::Verdict;
+use crate::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, names};
+use crate::drain::{self};
 use crate::preview::{Acts, Begins, Candidate, Candidates, Drain, InFlight, Preview, Step};
+use crate::text::count;
 
 pub use text::{order, plan};
 

@@ -9,12 +9,12 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::check::{NotAsked, Origin};
-use super::paint::{Paint, tame};
+use super::paint::Paint;
 use super::table::length;
 use super::text::{push, push_not_asked, since};
-use crate::api::{Evidence, Moment, Reason, Status, names};
-use crate::gates::Verdict;
+use crate::api::{Evidence, Moment, Reason, Status, Verdict, names};
 use crate::post_check::{Line, PostCheck, ids};
+use crate::text::tame;
 
 /// Pieces of evidence that text shows a line; all of them are in the JSON.
 const EVIDENCE_LINES: usize = 5;

@@ -9,16 +9,16 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::lock::LockEntryReport;
-use super::paint::{Paint, tame};
+use super::paint::Paint;
 use super::table::table;
 use super::text::{push_folded, since};
 use super::why::{self, Told};
 use super::{FindingReport, WindowsReport};
 use crate::api::record::Maintenance;
-use crate::api::{Document, Halt, Hold, Phase, Proven, Status, is_over, names};
+use crate::api::{Document, Halt, Hold, Lenient, Phase, Proven, Status, Time, is_over, names};
 use crate::config::Settings;
 use crate::facts::{Facts, Item, Lease, Listed, Node, Observation};
-use crate::plan::{owner_of, parse_time, phase_of};
+use crate::text::tame;
 
 /// What the screen is made of.
 #[derive(Debug, Clone, Copy)]
@@ -124,7 +124,7 @@ pub struct RunRow {
     /// The node.
     pub node: String,
     /// The phase.
-    pub phase: String,
+    pub phase: Lenient<Phase>,
     /// Of an unattended wish that gates do not stop: its place in line, from 1.
     pub place: Option<usize>,
     /// Of an unattended wish: whether gates stop it, so that those behind it go first.
@@ -157,11 +157,11 @@ impl StatusReport {
         let reports = open::rows(&input.facts.maintenance_reports, &mut unread);
         let places = around::places_in_line(records);
         let mut runs: Vec<(u8, RunRow)> =
-            records.iter().map(|record| (order(phase_of(record)), run(record, &places))).collect();
+            records.iter().map(|record| (order(record.phase()), run(record, &places))).collect();
         // Those in line in their order, then those that are passed over.
         let rank = |run: &RunRow| (run.passed_over, run.place);
         runs.sort_by(|a, b| (a.0, rank(&a.1), &a.1.name).cmp(&(b.0, rank(&b.1), &b.1.name)));
-        let held = records.iter().any(|record| phase_of(record) == Phase::Held);
+        let held = records.iter().any(|record| record.phase() == Phase::Held);
         Self {
             api_version: names::OUTPUT_API_VERSION,
             kind: "StatusReport",
@@ -255,7 +255,7 @@ fn cordoned_by(node: &Node, records: &[Maintenance]) -> Option<String> {
         return None;
     }
     let manager = node.unschedulable_manager.as_deref();
-    let ours = owner_of(node).filter(|_| manager == Some(names::FIELD_MANAGER));
+    let ours = node.owner().filter(|_| manager == Some(names::FIELD_MANAGER));
     let Some(owner) = ours else { return Some(manager.unwrap_or("somebody").to_owned()) };
     let record = records.iter().find(|record| record.metadata.uid.as_deref() == Some(owner.maintenance.as_str()));
     Some(match record.and_then(|record| record.metadata.name.as_ref()) {
@@ -299,11 +299,11 @@ fn run(record: &Maintenance, places: &[(&str, usize)]) -> RunRow {
     RunRow {
         name: record.metadata.name.clone().unwrap_or_default(),
         node: record.spec.node_name.clone(),
-        phase: phase_of(record).as_str().to_owned(),
+        phase: record.phase().into(),
         place: places.iter().find(|(name, _)| record.metadata.name.as_deref() == Some(*name)).map(|(_, place)| *place),
         passed_over: around::is_passed_over(record),
-        since: parse_time(status.and_then(|status| status.step_started_at.as_ref())),
-        deadline: parse_time(status.and_then(|status| status.deadline.as_ref())),
+        since: status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant),
+        deadline: status.and_then(|status| status.deadline.as_ref()).and_then(Time::instant),
         message: status.map_or_else(|| "no leader has taken it yet".to_owned(), |status| status.message.clone()),
         why_not: findings.filter(|finding| finding.status >= Status::Unknown).collect(),
     }
@@ -347,9 +347,9 @@ fn headline(report: &StatusReport) -> (Status, String) {
     let of = |wanted: &dyn Fn(&RunRow) -> bool| -> Vec<&str> {
         report.runs.iter().filter(|run| wanted(run)).map(|run| run.node.as_str()).collect()
     };
-    let held = of(&|run| run.phase == Phase::Held.as_str());
-    let pending = of(&|run| run.phase == Phase::Pending.as_str());
-    let moving = of(&|run| run.phase != Phase::Held.as_str() && run.phase != Phase::Pending.as_str());
+    let held = of(&|run| run.phase == Phase::Held);
+    let pending = of(&|run| run.phase == Phase::Pending);
+    let moving = of(&|run| run.phase != Phase::Held && run.phase != Phase::Pending);
     if !held.is_empty() {
         return (Status::Block, format!("HELD {}: a person is needed, nothing else starts", held.join(", ")));
     }
@@ -434,7 +434,7 @@ fn runs(text: &mut String, report: &StatusReport, paint: Paint) {
     let stopped = report.runs.iter().filter(|run| !run.why_not.is_empty());
     let stopped: Vec<Told<'_>> = stopped.map(|run| (run.node.as_str(), run.why_not.iter().collect())).collect();
     push_folded(text, &stopped, |node| format!("{} is held up by", tame(node)), paint, now);
-    if let Some(held) = report.runs.iter().find(|run| run.phase == Phase::Held.as_str()) {
+    if let Some(held) = report.runs.iter().find(|run| run.phase == Phase::Held) {
         let _ = writeln!(text, "\n  maint show {}", tame(&held.name));
     }
 }
@@ -444,7 +444,7 @@ fn phase_cell(run: &RunRow, in_line: usize) -> String {
     match (run.place, run.passed_over) {
         (Some(place), _) => format!("{}, {place} of {in_line} in line", run.phase),
         (None, true) => format!("{}, passed over", run.phase),
-        (None, false) => run.phase.clone(),
+        (None, false) => run.phase.to_string(),
     }
 }
 

@@ -6,13 +6,13 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Serialize;
 
-use super::paint::{Paint, tame};
+use super::paint::Paint;
 use super::table::{length, table};
 use super::text::since;
 use super::{kured, why};
 use crate::api::record::{FindingRecord, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
-use crate::api::{Action, Outcome, Phase, Reason, Status, names};
-use crate::plan::{parse_time, phase_of};
+use crate::api::{Action, Outcome, Phase, Reason, Status, Time, names};
+use crate::text::tame;
 
 /// A whole record as one document for programs: `kind: MaintenanceResult`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -64,15 +64,15 @@ fn line(record: &Maintenance, now: Timestamp) -> String {
     let Some(status) = &record.status else {
         return tame(&format!("{name} PENDING: no leader has taken it yet"));
     };
-    let phase = phase_of(record);
+    let phase = record.phase();
     let mut line = format!("{name} {}", phase.as_str().to_uppercase());
-    if !status.phase.is_empty() && status.phase.parse::<Phase>().is_err() {
+    if !status.phase.is_empty() && status.phase.get().is_err() {
         line = format!("{name} in phase `{}`, which this version does not know", status.phase);
     }
     if !status.outcome.is_empty() {
         let _ = write!(line, " ({})", status.outcome);
     }
-    if let Some(began) = parse_time(status.step_started_at.as_ref()).filter(|_| !phase.is_terminal()) {
+    if let Some(began) = status.step_started_at.as_ref().and_then(Time::instant).filter(|_| !phase.is_terminal()) {
         let _ = write!(line, " since {}", since(began, now));
     }
     if !status.message.is_empty() {
@@ -84,7 +84,7 @@ fn line(record: &Maintenance, now: Timestamp) -> String {
 /// How the line is marked.
 fn worth(record: &Maintenance) -> Status {
     let warned = record.status.as_ref().is_some_and(|status| !status.warnings.is_empty());
-    match phase_of(record) {
+    match record.phase() {
         Phase::Succeeded if !warned => Status::Pass,
         Phase::Succeeded | Phase::Cancelled => Status::Warn,
         Phase::Held | Phase::Failed => Status::Block,
@@ -143,7 +143,7 @@ fn needs_of(record: &Maintenance, status: &MaintenanceStatus) -> Vec<(String, &'
     let name = record.metadata.name.as_deref().unwrap_or_default();
     let node = &record.spec.node_name;
     let mut wanted: Vec<(String, &str)> = Vec::new();
-    let phase = phase_of(record);
+    let phase = record.phase();
     if kured::left_behind(record) {
         wanted.push((
             "maint lock show".to_owned(),
@@ -185,8 +185,8 @@ fn needs_of(record: &Maintenance, status: &MaintenanceStatus) -> Vec<(String, &'
 /// Somebody was told to act and has not said that it is done.
 pub(super) fn waits_for_done(record: &Maintenance) -> bool {
     let spec = &record.spec;
-    phase_of(record) == Phase::Returning
-        && spec.action == Action::External.as_str()
+    record.phase() == Phase::Returning
+        && spec.action == Action::External
         && !spec.command_waits
         && spec.action_done.is_none()
 }
@@ -216,17 +216,22 @@ fn node(text: &mut String, status: &MaintenanceStatus) {
 }
 
 fn timeline(text: &mut String, record: &Maintenance, status: &MaintenanceStatus) {
-    let first = status.timeline.first().and_then(|entry| parse_time(Some(&entry.at)));
+    let first = status.timeline.first().and_then(|entry| entry.at.instant());
     let begun = record.metadata.creation_timestamp.as_ref().map(|time| time.0).or(first);
     let rows: Vec<_> = status
         .timeline
         .iter()
         .map(|entry| {
-            let seconds = match (parse_time(Some(&entry.at)), begun) {
+            let seconds = match (entry.at.instant(), begun) {
                 (Some(at), Some(begun)) => at.duration_since(begun).as_secs(),
                 _ => 0,
             };
-            vec![tame(&entry.at), format!("+{}", length(seconds)), tame(&entry.phase), tame(&entry.message)]
+            vec![
+                tame(entry.at.as_str()),
+                format!("+{}", length(seconds)),
+                tame(entry.phase.as_str()),
+                tame(&entry.message),
+            ]
         })
         .collect();
     section(text, "timeline", &rows);
@@ -287,7 +292,7 @@ fn words(text: &mut String, spec: &MaintenanceSpec) {
                 (_, true) => ", as failed",
                 _ => "",
             };
-            Some(vec![what.to_owned(), tame(&word.at), tame(&format!("by {}{how}", word.by))])
+            Some(vec![what.to_owned(), tame(word.at.as_str()), tame(&format!("by {}{how}", word.by))])
         })
         .collect();
     for waived in &spec.overrides {
@@ -329,7 +334,7 @@ pub(super) fn messages(text: &mut String, outbox: &[OutboxEntry]) {
             if !entry.last_error.is_empty() {
                 parts.push(entry.last_error.clone());
             }
-            vec![tame(&entry.created_at), tame(&entry.severity), tame(&entry.kind), tame(&parts.join("; "))]
+            vec![tame(entry.created_at.as_str()), tame(&entry.severity), tame(&entry.kind), tame(&parts.join("; "))]
         })
         .collect();
     section(text, "messages", &rows);

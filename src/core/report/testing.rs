@@ -46,8 +46,8 @@ pub(super) fn dns_outage() -> DnsRecord {
         zero_ready_seconds: 4,
         unknown_seconds: 6,
         unwatched_seconds: 5,
-        counted_until: Some(at(30)),
-        events: events.map(|(second, ready)| DnsEvent { at: at(second), ready }).to_vec(),
+        counted_until: Some(at(30).as_str().into()),
+        events: events.map(|(second, ready)| DnsEvent { at: at(second).as_str().into(), ready }).to_vec(),
         events_left_out: 0,
     }
 }

@@ -8,10 +8,10 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 
 use super::check::{CheckReport, FindingReport, NodeReport, NotAsked};
-use super::paint::{Paint, tame};
+use super::paint::Paint;
 use super::why::{self, Told};
-use crate::api::{GateId, Status};
-use crate::gates::Verdict;
+use crate::api::{GateId, Status, Verdict};
+use crate::text::{list, tame};
 
 /// Names that a summary line spells out; the rest is counted.
 const NAMES_IN_A_LINE: usize = 5;
@@ -226,7 +226,7 @@ pub(super) fn push_folded(
             push_finding(text, finding, paint, now);
         }
         if !rest.is_empty() {
-            let names = why::some_of(rest.iter().map(|(node, _)| *node), NAMES_IN_A_LINE);
+            let names = list(rest.iter().map(|(node, _)| *node), NAMES_IN_A_LINE);
             push(text, &format!("  the same for {} ({} nodes in all)", tame(&names), same.len()));
         }
     }
@@ -246,7 +246,7 @@ const fn is_fine(finding: &FindingReport) -> bool {
 }
 
 fn some_of(names: &[String]) -> String {
-    why::some_of(names.iter().map(String::as_str), NAMES_IN_A_LINE)
+    list(names.iter().map(String::as_str), NAMES_IN_A_LINE)
 }
 
 fn gate_width() -> usize {

@@ -7,6 +7,7 @@ use crate::api::Evidence;
 use crate::api::record::FindingRecord;
 use crate::gates::renamed;
 use crate::plan::finding_of;
+use crate::text::list;
 
 /// Objects that a line of evidence spells out; the rest is counted.
 const OBJECTS_IN_A_LINE: usize = 3;
@@ -22,7 +23,7 @@ pub(super) fn seen(evidence: &[Evidence], left_out: usize, most: usize) -> Vec<S
     let groups = grouped(evidence, |one| (&one.field, &one.value, &one.wanted));
     let line = |same: &Vec<&Evidence>| {
         let Evidence { field, value, wanted, .. } = same.first()?;
-        let objects = some_of(same.iter().map(|one| one.object.as_str()), OBJECTS_IN_A_LINE);
+        let objects = list(same.iter().map(|one| one.object.as_str()), OBJECTS_IN_A_LINE);
         Some(format!("{objects}: {field} is {value}, wanted {wanted}"))
     };
     let mut lines: Vec<String> = groups.iter().take(most).filter_map(line).collect();
@@ -48,13 +49,6 @@ pub(super) fn folded<'t, 'a>(nodes: &'t [Told<'a>]) -> Vec<Vec<&'t Told<'a>>> {
     let worst = |same: &[&Told<'_>]| same.first().and_then(|(_, all)| all.iter().map(|one| one.status).max());
     groups.sort_by_key(|same| std::cmp::Reverse(worst(same)));
     groups
-}
-
-/// `a, b, c and 4 more`
-pub(super) fn some_of<'a>(names: impl ExactSizeIterator<Item = &'a str>, most: usize) -> String {
-    let more = names.len().saturating_sub(most);
-    let shown = names.take(most).collect::<Vec<_>>().join(", ");
-    if more == 0 { shown } else { format!("{shown} and {more} more") }
 }
 
 /// Items of equal keys, in the order in which the first of each came.

@@ -3,22 +3,21 @@
 //! A run belongs to the window in which its node was cordoned. A run that is held is in every report until it is not,
 //! so that nobody has to remember it.
 
+pub mod schedule;
 mod text;
 
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
 
-use super::paint::tame;
 use super::table::length;
 use crate::api::record::{
     FindingRecord, Maintenance, MaintenanceReport, MaintenanceReportStatus, MaintenanceStatus, OutboxEntry,
     ReportedRun, SkippedNode, WindowSpan,
 };
-use crate::api::{GateId, MessageKind, Phase, Reason, Trigger};
+use crate::api::{GateId, MessageKind, Phase, Reason, Time, Trigger};
 use crate::config::Mode;
-use crate::drain::count;
-use crate::plan::{parse_time, phase_of, stamp};
+use crate::text::{count, tame};
 
 pub use text::{ReportDocument, report_text};
 
@@ -62,7 +61,7 @@ pub struct WindowInput<'a> {
 #[must_use]
 pub fn is_ripe(input: &WindowInput<'_>) -> bool {
     let at_work = |record: &&Maintenance| {
-        let phase = phase_of(record);
+        let phase = record.phase();
         phase.is_in_flight() && phase != Phase::Held && began_in(input.span, record).is_some()
     };
     !input.records.iter().any(|record| at_work(&record))
@@ -83,14 +82,14 @@ pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport) -> Mai
         kind: MessageKind::Report.as_str().to_owned(),
         severity: severity.to_owned(),
         text,
-        created_at: stamp(input.now),
+        created_at: Time::from(input.now),
         ..OutboxEntry::default()
     };
     MaintenanceReportStatus {
         verdict: verdict.as_str().to_owned(),
         message,
         term: input.term,
-        made_at: stamp(input.now),
+        made_at: Time::from(input.now),
         mode: input.mode.to_owned(),
         backlog: i64::try_from(skipped.len()).unwrap_or(i64::MAX),
         runs: runs.into_iter().take(MAX_LISTED).collect(),
@@ -107,21 +106,21 @@ fn status_of(record: &Maintenance) -> MaintenanceStatus {
 /// When the node was cordoned, if that was in the window.
 fn began_in(span: &WindowSpan, record: &Maintenance) -> Option<Timestamp> {
     let began = began(record)?;
-    let (from, to) = (parse_time(Some(&span.starts_at))?, parse_time(Some(&span.ends_at))?);
+    let (from, to) = (span.starts_at.instant()?, span.ends_at.instant()?);
     (from <= began && began < to).then_some(began)
 }
 
 fn began(record: &Maintenance) -> Option<Timestamp> {
     let timeline = &record.status.as_ref()?.timeline;
-    let entry = timeline.iter().find(|entry| entry.phase == Phase::Cordoning.as_str())?;
-    parse_time(Some(&entry.at))
+    let entry = timeline.iter().find(|entry| entry.phase == Phase::Cordoning)?;
+    entry.at.instant()
 }
 
 fn runs(input: &WindowInput<'_>) -> Vec<ReportedRun> {
     let mut found: Vec<(Option<Timestamp>, ReportedRun)> = input
         .records
         .iter()
-        .filter(|record| phase_of(record) == Phase::Held || began_in(input.span, record).is_some())
+        .filter(|record| record.phase() == Phase::Held || began_in(input.span, record).is_some())
         .map(|record| (began(record), run(input, record)))
         .collect();
     found.sort_by(|a, b| (a.0, &a.1.record).cmp(&(b.0, &b.1.record)));
@@ -130,13 +129,14 @@ fn runs(input: &WindowInput<'_>) -> Vec<ReportedRun> {
 
 fn run(input: &WindowInput<'_>, record: &Maintenance) -> ReportedRun {
     let status = status_of(record);
-    let phase = phase_of(record);
+    let phase = record.phase();
     // A terminal phase is entered once, so its beginning is the end.
-    let until = parse_time(status.step_started_at.as_ref()).filter(|_| phase.is_terminal()).unwrap_or(input.now);
+    let until =
+        status.step_started_at.as_ref().and_then(Time::instant).filter(|_| phase.is_terminal()).unwrap_or(input.now);
     ReportedRun {
         record: record.metadata.name.clone().unwrap_or_default(),
         node: record.spec.node_name.clone(),
-        phase: phase.as_str().to_owned(),
+        phase: phase.into(),
         outcome: status.outcome,
         message: status.message,
         seconds: began(record).map_or(0, |began| until.duration_since(began).as_secs().max(0)),
@@ -146,11 +146,11 @@ fn run(input: &WindowInput<'_>, record: &Maintenance) -> ReportedRun {
 
 /// The unattended wishes that are still wishes, the oldest first.
 fn skipped(input: &WindowInput<'_>) -> Vec<SkippedNode> {
-    let ends = parse_time(Some(&input.span.ends_at)).unwrap_or(input.now);
+    let ends = input.span.ends_at.instant().unwrap_or(input.now);
     let mut found: Vec<SkippedNode> = input
         .records
         .iter()
-        .filter(|record| phase_of(record) == Phase::Pending && record.spec.trigger == Trigger::Unattended.as_str())
+        .filter(|record| record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended)
         // Who asked after the window had closed could not have been served in it.
         .filter(|record| asked_at(record).is_none_or(|at| at < ends))
         .map(|record| skip(input, record))
@@ -172,8 +172,8 @@ fn stopped_by(input: &WindowInput<'_>) -> Option<String> {
     };
     input.records.iter().filter(of_opening).find_map(|record| {
         let status = record.status.as_ref()?;
-        let was_held = status.timeline.iter().any(|entry| entry.phase == Phase::Held.as_str());
-        let what = match phase_of(record) {
+        let was_held = status.timeline.iter().any(|entry| entry.phase == Phase::Held);
+        let what = match record.phase() {
             phase @ (Phase::Failed | Phase::Held) => format!("{phase} ({})", status.outcome),
             _ if was_held => "held for a while".to_owned(),
             _ => return None,
@@ -201,7 +201,7 @@ fn skip(input: &WindowInput<'_>, record: &Maintenance) -> SkippedNode {
     SkippedNode {
         record: record.metadata.name.clone().unwrap_or_default(),
         node: record.spec.node_name.clone(),
-        asked_at: asked_at(record).map(stamp).unwrap_or_default(),
+        asked_at: asked_at(record).map(Time::from).unwrap_or_default(),
         gate: shown.map(|finding| finding.gate.clone()).unwrap_or_default(),
         reason,
         message,
@@ -211,11 +211,11 @@ fn skip(input: &WindowInput<'_>, record: &Maintenance) -> SkippedNode {
 }
 
 fn has_phase(runs: &[ReportedRun], wanted: Phase) -> impl Iterator<Item = &ReportedRun> {
-    runs.iter().filter(move |run| run.phase == wanted.as_str())
+    runs.iter().filter(move |run| run.phase == wanted)
 }
 
 fn verdict(input: &WindowInput<'_>, runs: &[ReportedRun], skipped: &[SkippedNode]) -> WindowVerdict {
-    let at_work = runs.iter().any(|run| run.phase.parse().is_ok_and(Phase::is_in_flight));
+    let at_work = runs.iter().any(|run| run.phase.get().is_ok_and(Phase::is_in_flight));
     if has_phase(runs, Phase::Held).chain(has_phase(runs, Phase::Failed)).next().is_some() {
         WindowVerdict::Attention
     } else if input.mode == Mode::Observe.as_str() {
@@ -257,10 +257,8 @@ fn line(input: &WindowInput<'_>, verdict: WindowVerdict, runs: &[ReportedRun], s
             ));
         }
     }
-    let at_work: Vec<&ReportedRun> = runs
-        .iter()
-        .filter(|run| run.phase != Phase::Held.as_str() && run.phase.parse().is_ok_and(Phase::is_in_flight))
-        .collect();
+    let at_work: Vec<&ReportedRun> =
+        runs.iter().filter(|run| run.phase != Phase::Held && run.phase.get().is_ok_and(Phase::is_in_flight)).collect();
     if !at_work.is_empty() {
         parts.push(format!("still at work on {}", nodes(at_work.iter().map(|run| run.node.as_str()))));
     }
@@ -292,7 +290,7 @@ fn line(input: &WindowInput<'_>, verdict: WindowVerdict, runs: &[ReportedRun], s
 /// The message: the verdict line, then one line for each run and each node that waits, worst first.
 fn told(input: &WindowInput<'_>, message: &str, runs: &[ReportedRun], skipped: &[SkippedNode]) -> String {
     let mut lines = Vec::new();
-    let rank = |run: &&ReportedRun| match run.phase.parse() {
+    let rank = |run: &&ReportedRun| match run.phase.get() {
         Ok(Phase::Held) => 0,
         Ok(Phase::Failed) => 1,
         Ok(Phase::Succeeded) => 3,
@@ -301,19 +299,15 @@ fn told(input: &WindowInput<'_>, message: &str, runs: &[ReportedRun], skipped: &
     let mut worst: Vec<&ReportedRun> = runs.iter().collect();
     worst.sort_by_key(rank);
     for run in worst {
-        let help = if run.phase == Phase::Succeeded.as_str() {
-            String::new()
-        } else {
-            format!(" (maint show {})", run.record)
-        };
+        let help = if run.phase == Phase::Succeeded { String::new() } else { format!(" (maint show {})", run.record) };
         let took = length(run.seconds);
         let outage = run.dns.as_ref().map(|dns| dns.outage_beside(&run.message)).unwrap_or_default();
         lines.push(format!("{} {} {} in {took}: {}{outage}{help}", run.node, run.phase, run.outcome, run.message));
     }
     for skipped in skipped {
-        let since = match skipped.blocked_since.parse::<Timestamp>() {
-            Ok(since) => format!(", for {}", length(input.now.duration_since(since).as_secs())),
-            Err(_) => String::new(),
+        let since = match skipped.blocked_since.instant() {
+            Some(since) => format!(", for {}", length(input.now.duration_since(since).as_secs())),
+            None => String::new(),
         };
         let reason = if skipped.reason.is_empty() { String::new() } else { format!("{}: ", skipped.reason) };
         lines.push(format!("{} waits{since}: {reason}{}", skipped.node, skipped.message));

@@ -2,9 +2,8 @@
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
-use maint_core::api::ReportKind;
 use maint_core::api::record::MaintenanceReport;
-use maint_core::gates::Verdict;
+use maint_core::api::{ReportKind, Verdict};
 use maint_core::matrix::{CellVerdict, Matrix};
 use maint_core::monitor::{open, verdict_of};
 use prometheus_client::encoding::text::encode;

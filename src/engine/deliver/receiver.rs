@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use maint_core::api::record::OutboxEntry;
 use maint_core::config::{Notify, NotifyError, SecretSource};
-use maint_core::planted::{self, Bug};
+use maint_core::mutant;
 use maint_core::report::delivery::Attempt;
 use reqwest::{Response, StatusCode, Url, header};
 use secrecy::{ExposeSecret, SecretString};
@@ -206,8 +206,6 @@ pub fn redacted(text: String, url: &SecretString, key: Option<&SecretString>) ->
         hidden.extend(parts.into_iter().flatten().map(str::to_owned));
     }
     hidden.extend(key.map(|key| key.expose_secret().to_owned()));
-    hidden
-        .iter()
-        .filter(|part| part.len() > 3 && !planted::is(Bug::ShowsSecrets))
-        .fold(text, |text, part| text.replace(part.as_str(), "***"))
+    mutant!(ShowsSecrets => return text);
+    hidden.iter().filter(|part| part.len() > 3).fold(text, |text, part| text.replace(part.as_str(), "***"))
 }

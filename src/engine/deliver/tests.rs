@@ -84,7 +84,7 @@ fn entry(id: &str, severity: &str, text: &str) -> OutboxEntry {
         kind: "backed-out".to_owned(),
         severity: severity.to_owned(),
         text: text.to_owned(),
-        created_at: now().to_string(),
+        created_at: now().into(),
         ..OutboxEntry::default()
     }
 }

@@ -197,7 +197,7 @@ where
     fn is_over(&self, record: &Maintenance) -> bool {
         let held_back =
             record.metadata.finalizers.as_ref().is_some_and(|all| all.iter().any(|one| one == plan::FINALIZER));
-        plan::phase_of(record).is_terminal()
+        record.phase().is_terminal()
             && !held_back
             && self.courier.is_settled(record.status.as_ref(), self.env.clock.now())
     }

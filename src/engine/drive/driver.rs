@@ -10,8 +10,8 @@ use maint_core::api::record::{Maintenance, MaintenanceStatus};
 use maint_core::config::Settings;
 use maint_core::drain::{Awaits, Eviction, Lane};
 use maint_core::facts::Facts;
+use maint_core::mutant;
 use maint_core::plan::{self, Act, OwnSeat, Rejection, Step, StepInput};
-use maint_core::planted::{self, Bug};
 use tokio::sync::{Mutex, Notify};
 
 use super::aside::Herald;
@@ -116,7 +116,7 @@ fn retries() -> impl Iterator<Item = Duration> {
 fn only_numbers(record: &Maintenance, step: &Step) -> bool {
     let same = |old: &MaintenanceStatus| {
         (&old.phase, old.term) == (&step.status.phase, step.status.term)
-            && old.phase == Phase::Draining.as_str()
+            && old.phase == Phase::Draining
             && old.drain.is_some()
     };
     let evicts = step.acts.iter().all(|act| matches!(act, Act::Evict(_)));
@@ -206,9 +206,11 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
         if record.status.as_ref().is_some_and(|status| status.term > term) {
             return Turn::End(DriverEnd::Overtaken);
         }
-        let pending = plan::phase_of(&record) == Phase::Pending;
+        let pending = record.phase() == Phase::Pending;
         let start = Arc::clone(&self.start);
-        let _starting = if pending && !planted::is(Bug::StartsOnOneView) { Some(start.lock().await) } else { None };
+        let exclusive = pending;
+        mutant!(StartsOnOneView => let exclusive = false);
+        let _starting = if exclusive { Some(start.lock().await) } else { None };
         if !self.fresh.as_ref().is_some_and(|fresh| fresh.knows(&record)) {
             // Somebody said something since the gates were asked, or they did not agree: what was asked for is not sent.
             self.evictions.ask(&[], self.clock.instant(), &self.clock);
@@ -240,8 +242,8 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
         if step.done && self.outbox.is_settled(record.status.as_ref(), self.clock.now()) {
             return Turn::End(DriverEnd::Done);
         }
-        let hot = SignedDuration::from_millis(if planted::is(Bug::WritesAllTheTime) { 100 } else { i64::MAX });
-        Turn::WaitUntil(step.wake_at.min(self.clock.now().saturating_add(hot).unwrap_or(jiff::Timestamp::MAX)))
+        mutant!(WritesAllTheTime => return Turn::WaitUntil(self.clock.now() + SignedDuration::from_millis(100)));
+        Turn::WaitUntil(step.wake_at)
     }
 
     /// Whether nobody has said a word in the record since it was read. The last look before the reboot may take long and
@@ -268,9 +270,9 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
 
     /// Does what a step asks for. Evictions are only handed over; every other act waits until none is on its way.
     async fn act(&mut self, record: &Maintenance, step: &Step) -> Option<Turn> {
-        let drains = matches!(plan::phase_of(record), Phase::Cordoning | Phase::Draining | Phase::Acting);
+        let drains = matches!(record.phase(), Phase::Cordoning | Phase::Draining | Phase::Acting);
         self.pods.want(drains);
-        self.dns.want(plan::phase_of(record).is_in_flight());
+        self.dns.want(record.phase().is_in_flight());
         if !drains {
             self.evictions.forget();
         }
@@ -389,18 +391,21 @@ impl<O: Observe, F: Fenced, R: Records> Driver<O, F, R> {
         status: MaintenanceStatus,
         last_write: &mut Option<Instant>,
     ) -> Result<Maintenance, Turn> {
-        if record.status.as_ref() == Some(&status) && !planted::is(Bug::WritesAllTheTime) {
+        let unchanged = record.status.as_ref() == Some(&status);
+        mutant!(WritesAllTheTime => let unchanged = false);
+        if unchanged {
             self.offer(&record);
             return Ok(record);
         }
-        if let Some(last) = last_write.filter(|_| !planted::is(Bug::WritesAllTheTime)) {
+        mutant!(WritesAllTheTime => *last_write = None);
+        if let Some(last) = *last_write {
             self.clock.sleep_until(last + WRITE_EVERY).await;
         }
-        let before = plan::phase_of(&record);
+        let before = record.phase();
         match self.ports.fenced.write_status(&self.guard, &record, &status).await {
             Ok(written) => {
                 *last_write = Some(self.clock.instant());
-                let after = plan::phase_of(&written);
+                let after = written.phase();
                 if before != after {
                     tracing::info!(record = self.name, node = record.spec.node_name, %before, %after, why = status.message, "Entering");
                     if after.is_terminal() {

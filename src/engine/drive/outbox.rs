@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use jiff::Timestamp;
 use maint_core::api::record::{Maintenance, MaintenanceStatus, OutboxEntry};
+use maint_core::mutant;
 use maint_core::plan;
-use maint_core::planted::{self, Bug};
 use maint_core::report::delivery;
 use tokio::sync::{Notify, mpsc};
 
@@ -111,7 +111,7 @@ impl Outbox {
     /// Keeps the record while it is in flight, for [`Courier::notify_api_lost`].
     pub fn track(&self, record: Option<&Maintenance>) {
         let mut in_flight = self.courier.in_flight.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(record) = record.filter(|record| plan::phase_of(record).is_in_flight()) {
+        if let Some(record) = record.filter(|record| record.phase().is_in_flight()) {
             in_flight.entry(self.record.clone()).or_insert_with(|| record.clone());
         } else {
             in_flight.remove(&self.record);
@@ -127,10 +127,8 @@ impl Outbox {
         self.unwritten.extend(came);
         for outcome in &self.unwritten {
             if let Some(entry) = outbox.iter_mut().find(|entry| entry.id == outcome.entry) {
-                let lost = planted::is(Bug::LosesReceipts) && outcome.attempt == delivery::Attempt::Delivered;
-                if !lost {
-                    delivery::mark(entry, &outcome.receiver, &outcome.attempt, outcome.at);
-                }
+                mutant!(LosesReceipts if outcome.attempt == delivery::Attempt::Delivered => continue);
+                delivery::mark(entry, &outcome.receiver, &outcome.attempt, outcome.at);
             }
         }
     }
@@ -142,7 +140,8 @@ impl Outbox {
 
     /// Offers what is not delivered yet.
     pub fn offer(&self, node: &str, outbox: &[OutboxEntry]) {
-        if !outbox.is_empty() && !planted::is(Bug::SendsNothing) {
+        mutant!(SendsNothing => return);
+        if !outbox.is_empty() {
             self.courier.delivery.offer(&self.record, node, outbox.to_vec());
         }
     }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use maint_core::api::record::{Maintenance, MaintenanceReport, WindowSpan};
 use maint_core::config::Settings;
-use maint_core::plan::reports;
+use maint_core::report::schedule;
 use maint_core::report::{WindowInput, name_of, window_report};
 
 use super::Ports;
@@ -66,7 +66,7 @@ impl<O, F, R: Records> Reporter<O, F, R> {
     }
 
     async fn look(&self, mail: &mut Mail) -> Result<(), WriteError> {
-        let spans = reports::spans(&self.settings, self.desk.clock.now());
+        let spans = schedule::spans(&self.settings, self.desk.clock.now());
         if spans.is_empty() && mail.is_empty() {
             return Ok(());
         }
@@ -98,12 +98,12 @@ impl<O, F, R: Records> Reporter<O, F, R> {
     ) -> Result<(), WriteError> {
         let mode = self.settings.mode.as_str();
         let input = WindowInput { span, mode, records, term: self.desk.guard.term().0, now: self.desk.clock.now() };
-        if !reports::is_due(&input) {
+        if !schedule::is_due(&input) {
             return Ok(());
         }
         let report = match begun {
             Some(report) => report.clone(),
-            None => self.desk.reports.create(&self.desk.guard, &reports::begun(span)).await?,
+            None => self.desk.reports.create(&self.desk.guard, &schedule::begun(span)).await?,
         };
         let status = window_report(&input, &report);
         tracing::info!(report = name_of(span), verdict = status.verdict, message = status.message, "Reporting");

@@ -171,7 +171,7 @@ mod tests {
             let names: Vec<&str> = records.iter().filter_map(|record| record.metadata.name.as_deref()).collect();
             assert_eq!(names, wanted);
             assert_eq!(*world.conflicts.lock().expect("lock"), if pod { 2 } else { 0 });
-            assert!(records.iter().all(|record| record.spec.action == "pod"));
+            assert!(records.iter().all(|record| record.spec.action.as_str() == "pod"));
         }
     }
 }

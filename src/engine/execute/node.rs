@@ -1,8 +1,8 @@
 //! Patches of nodes: one merge patch each, guarded by resourceVersion, the annotation in the same write as the cordon.
 
 use jiff::Timestamp;
-use maint_core::api::names;
-use maint_core::plan::{Act, stamp};
+use maint_core::api::{Time, names};
+use maint_core::plan::Act;
 use serde_json::{Value, json};
 
 /// The merge patch of a node act; none for acts that are no node's.
@@ -31,7 +31,7 @@ pub(super) fn patch(act: &Act) -> Option<Value> {
 
 /// The merge patch that says that a boot was found good.
 pub(super) fn proven(resource_version: &str, boot_id: &str, at: Timestamp) -> Value {
-    let proven = json!({"bootID": boot_id, "at": stamp(at)}).to_string();
+    let proven = json!({"bootID": boot_id, "at": Time::from(at)}).to_string();
     json!({"metadata": {"resourceVersion": resource_version, "annotations": {names::ANNOTATION_PROVEN: proven}}})
 }
 

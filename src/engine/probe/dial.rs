@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
+use maint_core::facts::log_pod::Log;
 use maint_core::matrix::classify::Answer;
-use maint_core::matrix::log_pod::Log;
 
 use crate::client::{Exchange, FailureClass, get};
 use crate::observe::{READYZ_LIMIT, readyz};

@@ -23,7 +23,7 @@ use maint_core::kured::alerts::{Alerts, reboot_required};
 use maint_core::kured::answer::{Answer, Reply};
 use maint_core::kured::question::{self, Question};
 use maint_core::kured::{filters_alerts, wish};
-use maint_core::planted::{self, Bug};
+use maint_core::mutant;
 use serde_json::Value;
 use tokio::sync::Semaphore;
 
@@ -209,7 +209,8 @@ impl<P: QuestionPort, F: Fetch> Questions<P, F> {
                 self.port.asked(record, &asked).await.map_err(|error| error.to_string())?;
             }
         }
-        if !is_planned && !planted::is(Bug::ForgetsWishes) && self.is_believed(target, &pods, source).await {
+        mutant!(ForgetsWishes => return Ok(()));
+        if !is_planned && self.is_believed(target, &pods, source).await {
             self.wish(target, &records, now).await?;
         }
         Ok(())

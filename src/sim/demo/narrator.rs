@@ -9,7 +9,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 use maint_core::api::Phase;
 use maint_core::api::record::{Maintenance, MaintenanceReport, OutboxEntry};
-use maint_core::plan::phase_of;
 use maint_core::report::Follow;
 use serde_json::Value;
 
@@ -144,7 +143,7 @@ impl Narrator {
         let Ok(record) = serde_json::from_value::<Maintenance>(object.clone()) else { return Vec::new() };
         let name = record.metadata.name.clone().unwrap_or_default();
         let node = record.spec.node_name.clone();
-        let phase = phase_of(&record);
+        let phase = record.phase();
         let run = self.runs.entry(name).or_insert_with(|| Run {
             follow: Follow::from_start(at),
             now: record.clone(),
@@ -208,7 +207,7 @@ impl Narrator {
     pub fn live(&self) -> String {
         let mut nodes: BTreeMap<&str, String> = BTreeMap::new();
         for run in self.runs.values() {
-            let (node, phase) = (run.now.spec.node_name.as_str(), phase_of(&run.now));
+            let (node, phase) = (run.now.spec.node_name.as_str(), run.now.phase());
             let drain = run.now.status.as_ref().and_then(|status| status.drain.as_ref());
             let left = drain.filter(|_| phase == Phase::Draining);
             let left =
@@ -263,7 +262,7 @@ mod tests {
     fn run(phase: &str, delivered: &[&str]) -> Value {
         let spec = MaintenanceSpec { node_name: "n1".into(), ..MaintenanceSpec::default() };
         let mut record = Maintenance::new("n1-1", spec);
-        let entry = TimelineEntry { at: at().to_string(), phase: phase.into(), message: "so it is".into() };
+        let entry = TimelineEntry { at: at().into(), phase: phase.into(), message: "so it is".into() };
         let letter = OutboxEntry {
             id: "1".into(),
             severity: "critical".into(),

@@ -3,10 +3,9 @@
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use maint_core::api::Trigger;
 use maint_core::api::record::{Maintenance, MaintenanceSpec};
+use maint_core::api::{Time, Trigger};
 use maint_core::config::{Mode, Settings, Window};
-use maint_core::plan::stamp;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Requests;
 use maint_engine::runtime::Clock;
@@ -322,8 +321,8 @@ async fn reboot(scene: &Scene, node: &str) {
     let spec = MaintenanceSpec {
         node_name: node.to_owned(),
         scope: "reboot".to_owned(),
-        action: "kured".to_owned(),
-        trigger: Trigger::Manual.as_str().to_owned(),
+        action: "kured".into(),
+        trigger: Trigger::Manual.into(),
         requested_by: "person".to_owned(),
         reason: "while I am awake".to_owned(),
         start_timeout_seconds: Some(600),
@@ -375,7 +374,7 @@ async fn leader_dies(scene: &Scene) {
 async fn halt(scene: &Scene) {
     until_phase(scene, "n1", "Acting").await;
     let requests = person(scene);
-    let since = stamp(scene.stage.cluster.clock().now());
+    let since = Time::from(scene.stage.cluster.clock().now());
     let word = json!({"by": "person", "reason": "a backup is still running", "since": since});
     scene.says(
         "A person says: maint halt --reason \"a backup is still running\". No new act from now on, and no grant.",

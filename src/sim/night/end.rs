@@ -71,7 +71,7 @@ impl End {
                 && matches!((&change.before, &change.after), (Some(before), Some(after)) if boot_id(before) != boot_id(after))
         });
         Self {
-            phase: status.phase.clone(),
+            phase: status.phase.to_string(),
             outcome: status.outcome.clone(),
             findings: status
                 .findings

@@ -2,9 +2,8 @@
 
 use std::time::Duration;
 
-use maint_core::api::Trigger;
 use maint_core::api::record::{Maintenance, MaintenanceSpec, Word};
-use maint_core::plan;
+use maint_core::api::{Time, Trigger};
 use maint_engine::execute::{Calls as _, Form, WriteError};
 use maint_engine::request::{Field, Requests};
 use maint_engine::runtime::Clock;
@@ -36,7 +35,7 @@ impl<'a> Person<'a> {
     }
 
     fn word(&self) -> Word {
-        let at = plan::stamp(self.stage.cluster.clock().now());
+        let at = Time::from(self.stage.cluster.clock().now());
         Word { by: self.name.to_owned(), at, ..Word::default() }
     }
 
@@ -66,8 +65,8 @@ impl<'a> Person<'a> {
         let spec = MaintenanceSpec {
             node_name: node.to_owned(),
             scope: scope.to_owned(),
-            action: action.to_owned(),
-            trigger: trigger.as_str().to_owned(),
+            action: action.into(),
+            trigger: trigger.into(),
             requested_by: self.name.to_owned(),
             reason: "a new kernel".to_owned(),
             command_waits,
@@ -129,7 +128,7 @@ impl<'a> Person<'a> {
 
     /// Halts everything, or ends the halt.
     pub async fn halts(&self, on: bool) {
-        let since = plan::stamp(self.stage.cluster.clock().now());
+        let since = Time::from(self.stage.cluster.clock().now());
         let halt = json!({"by": self.name, "reason": "wait", "since": since});
         while self.requests.halt(on.then_some(&halt)).await.is_err() {
             sleep(Duration::from_secs(1)).await;
@@ -143,7 +142,7 @@ impl<'a> Person<'a> {
 
     /// The same for any node.
     pub async fn holds_node(&self, node: &str, on: bool) {
-        let since = plan::stamp(self.stage.cluster.clock().now());
+        let since = Time::from(self.stage.cluster.clock().now());
         let hold = json!({"by": self.name, "reason": "mine", "since": since});
         while self.requests.hold(node, on.then_some(&hold)).await.is_err() {
             sleep(Duration::from_secs(1)).await;
@@ -155,7 +154,7 @@ impl<'a> Person<'a> {
         loop {
             sleep(Duration::from_millis(700)).await;
             let Some(record) = self.stage.record() else { return false };
-            if plan::phase_of(&record).is_terminal() {
+            if record.phase().is_terminal() {
                 return false;
             }
             let now = self.stage.cluster.clock().now();
@@ -163,7 +162,7 @@ impl<'a> Person<'a> {
                 .status
                 .as_ref()
                 .and_then(|status| status.intent.as_ref())
-                .is_some_and(|intent| plan::parse_time(Some(&intent.valid_until)).is_some_and(|until| now < until));
+                .is_some_and(|intent| intent.valid_until.instant().is_some_and(|until| now < until));
             if !valid || record.spec.claimed.is_some() {
                 continue;
             }

@@ -57,7 +57,7 @@ pub fn wrongs(night: &Night) -> Vec<&'static str> {
 }
 
 fn deadline(night: &Night) -> Option<Timestamp> {
-    night.record.as_ref()?.status.as_ref()?.deadline.as_ref()?.parse().ok()
+    night.record.as_ref()?.status.as_ref()?.deadline.as_ref()?.instant()
 }
 
 /// Pods that were asked for so often that somebody runs hot: more than a dozen evictions of one uid within ten seconds.

@@ -7,7 +7,7 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use http::Method;
-use maint_core::api::rights::{Account, Place, Subject, grants};
+use maint_core::rbac::{Account, Place, Subject, grants};
 use serde_json::{Value, json};
 
 use super::run::{NODE, ensure_rebooted, ensure_released, ensure_tidy, going, workload};

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use crate::api::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -15,10 +16,10 @@ pub struct CanaryRecord {
     /// The boot that it is about.
     pub boot_id: String,
     /// When it must have ended, RFC 3339 UTC.
-    pub deadline: String,
+    pub deadline: Time,
     /// When it ended; missing while it is at work.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub ended_at: Option<String>,
+    pub ended_at: Option<Time>,
     /// `Passed`, `CanaryFailed` or `CanaryTimedOut`; empty while it is at work, and if it was called off.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub reason: String,

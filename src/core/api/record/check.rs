@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{FindingRecord, MaintenanceReport};
-use crate::api::names;
+use crate::api::{Time, names};
 
 names! {
     /// `spec.kind` of a report.
@@ -29,7 +29,7 @@ pub struct CheckRecord {
     pub round: i64,
     /// When a running post-check turns red, RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub deadline: Option<String>,
+    pub deadline: Option<Time>,
     /// Every node is judged, and not only the control plane and the nodes of `boots`.
     pub all_nodes: bool,
     /// Workers joined and no more: it stops no run, and nobody is told if that went well.
@@ -52,7 +52,7 @@ pub struct Acceptance {
     /// Who.
     pub by: String,
     /// When, RFC 3339 UTC.
-    pub at: String,
+    pub at: Time,
     /// Why.
     pub reason: String,
     /// `status.check.round` as the person saw it. The word does not hold for a later one.

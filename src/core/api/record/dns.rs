@@ -2,6 +2,7 @@
 
 use std::fmt;
 
+use crate::api::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -25,7 +26,7 @@ pub struct DnsRecord {
     pub unwatched_seconds: i64,
     /// Up to when all this is counted, RFC 3339 UTC.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub counted_until: Option<String>,
+    pub counted_until: Option<Time>,
     /// The first number and each change, oldest first; cut in the middle.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub events: Vec<DnsEvent>,
@@ -39,7 +40,7 @@ pub struct DnsRecord {
 #[serde(rename_all = "camelCase", default)]
 pub struct DnsEvent {
     /// When it was seen, RFC 3339 UTC.
-    pub at: String,
+    pub at: Time,
     /// How many; missing where that is not known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready: Option<i64>,

@@ -1,5 +1,6 @@
 //! What failed in the rest of the cluster during a run.
 
+use crate::api::Time;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -25,8 +26,8 @@ pub struct Incident {
     #[serde(skip_serializing_if = "String::is_empty")]
     pub node: String,
     /// When maint first observed it, RFC 3339 UTC.
-    pub started_at: String,
+    pub started_at: Time,
     /// When maint observed its end.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub ended_at: Option<String>,
+    pub ended_at: Option<Time>,
 }

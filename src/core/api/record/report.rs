@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::{Acceptance, CheckRecord, DnsRecord, OutboxEntry};
+use crate::api::{Lenient, Phase, Time};
 
 /// What a report is about.
 #[derive(CustomResource, Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
@@ -46,9 +47,9 @@ pub struct WindowSpan {
     /// Id of the opening, as in `nightly-2026-11-30`: the window and the day on which it opened.
     pub opening: String,
     /// When it opened, RFC 3339 UTC.
-    pub starts_at: String,
+    pub starts_at: Time,
     /// When it closed.
-    pub ends_at: String,
+    pub ends_at: Time,
 }
 
 /// What a report says. Written by the leader only.
@@ -65,8 +66,8 @@ pub struct MaintenanceReportStatus {
     /// Term of the leader that wrote it.
     pub term: i64,
     /// When it was made, RFC 3339 UTC.
-    #[serde(skip_serializing_if = "String::is_empty")]
-    pub made_at: String,
+    #[serde(skip_serializing_if = "Time::is_empty")]
+    pub made_at: Time,
     /// The mode that unattended runs were in when it was made.
     #[serde(skip_serializing_if = "String::is_empty")]
     pub mode: String,
@@ -95,7 +96,7 @@ pub struct ReportedRun {
     /// The node.
     pub node: String,
     /// Its phase when the report was made.
-    pub phase: String,
+    pub phase: Lenient<Phase>,
     /// Why it ended or waits.
     pub outcome: String,
     /// One sentence.
@@ -116,7 +117,7 @@ pub struct SkippedNode {
     /// The node.
     pub node: String,
     /// Since when it wants to be maintained, RFC 3339 UTC.
-    pub asked_at: String,
+    pub asked_at: Time,
     /// Gate of the first finding that stopped it; empty where it was never judged, or where only its turn did not come.
     pub gate: String,
     /// Reason of that finding.
@@ -124,8 +125,8 @@ pub struct SkippedNode {
     /// Its sentence, or what it waited for.
     pub message: String,
     /// Since when gates stop it; empty where they do not.
-    #[serde(default, skip_serializing_if = "String::is_empty")]
-    pub blocked_since: String,
+    #[serde(default, skip_serializing_if = "Time::is_empty")]
+    pub blocked_since: Time,
     /// Mode `observe`: nothing but the mode stopped it.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub would_have_started: bool,

@@ -3,9 +3,8 @@
 use std::fmt;
 use std::str::FromStr;
 
+use crate::selector::LabelSelector;
 use serde::{Deserialize, Deserializer, Serialize, Serializer, de};
-
-use crate::facts::LabelSelector;
 
 /// Which pods are meant, by their labels; the empty text means all of them.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]

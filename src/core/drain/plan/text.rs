@@ -3,11 +3,7 @@
 use std::fmt;
 
 use super::{DrainPlan, PlannedPod, Verdict};
-
-/// `1 pod`, `2 pods`.
-pub(crate) fn count(number: usize, what: &str) -> String {
-    format!("{number} {what}{}", if number == 1 { "" } else { "s" })
-}
+use crate::text::count;
 
 /// Seconds as a person says them.
 pub(crate) fn length(seconds: i64) -> String {

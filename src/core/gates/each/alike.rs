@@ -11,7 +11,7 @@ use super::super::{
     nodes_ready, static_pods,
 };
 use crate::api::names::ANNOTATION_HOLD;
-use crate::api::{Finding, GateId, SourceId};
+use crate::api::{Finding, GateId, Phase, SourceId};
 use crate::facts::Node;
 
 /// The answer for each input; none where the gate has to be asked for each.
@@ -48,7 +48,7 @@ fn standing_out<'a>(gate: &GateSpec, nobody: &'a GateInput<'a>) -> Option<BTreeS
         GateId::CorednsReplicas | GateId::CorednsHpa | GateId::Attachments | GateId::Upgrades => BTreeSet::new(),
         GateId::Control => nodes_that(&|node| node.metadata.annotations.contains_key(ANNOTATION_HOLD)),
         GateId::Window => runs
-            .filter(|run| run.opening.is_some() && run.phase == "Cancelled")
+            .filter(|run| run.opening.is_some() && run.phase == Phase::Cancelled)
             .map(|run| run.node_name.as_str())
             .collect(),
         GateId::Exclusive => {

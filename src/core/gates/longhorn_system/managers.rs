@@ -87,7 +87,7 @@ fn lists_foreign_engine(system: &System<'_>, manager: &InstanceManager) -> Optio
     // A post-check names it while there is time: nothing is broken before that node's next drain.
     let worth = match asked {
         true => Status::Block,
-        false if input.target == crate::post_check::NO_NODE => Status::Warn,
+        false if input.target == crate::gates::NO_NODE => Status::Warn,
         false => return None,
     };
     let foreign = |name: &str| match system.volume_of_engine(name) {

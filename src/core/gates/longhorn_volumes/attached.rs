@@ -9,7 +9,7 @@ use super::volume::on_gone_nodes;
 use crate::api::{Evidence, Heals, Moment, Outlook, Reason, Status, Strategy};
 use crate::facts::TriState;
 use crate::facts::longhorn::{Engine, Replica};
-use crate::planted::{self, Bug};
+use crate::mutant;
 
 pub(super) fn judge(view: &View<'_, '_>, problems: &mut Vec<Problem>) {
     let before = problems.len();
@@ -24,7 +24,7 @@ pub(super) fn judge(view: &View<'_, '_>, problems: &mut Vec<Problem>) {
     let told = rebuilds || robustness.is_some();
     problems.extend(robustness);
     let (Some(mut copies), Some(nodes)) = (copies, view.cluster.nodes.as_ref()) else { return };
-    copies.iter_mut().filter(|_| planted::is(Bug::TakesTheLastCopy)).for_each(|copy| copy.on_target = false);
+    mutant!(TakesTheLastCopy => for copy in &mut copies { copy.on_target = false; });
     let gone = on_gone_nodes(view, nodes, &copies, Reason::LonghornVolumeDegraded);
     let told = told || gone.is_some();
     problems.extend(gone);

@@ -9,7 +9,7 @@ use super::play::{Crash, Play};
 fn end_of(play: &mut Play) -> (String, String, Vec<String>, String) {
     let status = play.status();
     let kinds = status.outbox.iter().map(|entry| entry.kind.clone()).collect();
-    (status.phase, status.outcome, kinds, play.scene.node_line())
+    (status.phase.to_string(), status.outcome, kinds, play.scene.node_line())
 }
 
 /// The ways to die in a turn that asks for so many acts.

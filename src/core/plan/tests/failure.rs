@@ -5,9 +5,8 @@ use serde_json::{Value, json};
 use super::play::Play;
 use super::table::*;
 use crate::api::Phase::{Acting, Held, Returning};
-use crate::api::SourceId;
 use crate::api::record::Word;
-use crate::plan::parse_time;
+use crate::api::{SourceId, Time};
 
 fn exited(code: i64) -> Value {
     let terminated = json!({"exitCode": code, "reason": "Error", "message": "access\ndenied\n"});
@@ -68,7 +67,7 @@ fn a_failure_is_reported_within_30_seconds_and_outlives_its_pod() {
         let mut play = failing_with(status);
         play.run_until(Held, 0);
         let [committed, held] =
-            [play.status().committed_at, play.status().held_at].map(|at| parse_time(at.as_ref()).unwrap());
+            [play.status().committed_at, play.status().held_at].map(|at| at.as_ref().and_then(Time::instant).unwrap());
         assert!(held.duration_since(committed).as_secs() <= 30, "{}", play.told());
         assert_eq!(play.messages(), "started:info held:critical");
         cancel_accept(&mut play);

@@ -60,7 +60,7 @@ fn no_answer_of_probe_pod_log_counts_for_two_sweeps() {
         let Observation::Known { value, .. } = &mut facts.matrix else { panic!("a matrix") };
         (value.probe, value.swept_at) = (Probe::PodLog, later(returned, oldest));
         let status = play.decide_at(&record, &facts, play.scene.now).status;
-        assert_eq!(status.phase == Phase::Uncordoning.as_str(), sweeps == 2, "{row}: {status:?}");
+        assert_eq!(status.phase == Phase::Uncordoning, sweeps == 2, "{row}: {status:?}");
         assert!(sweeps == 2 || status.green_sweeps == sweeps, "{row}: {status:?}");
         assert_eq!(status.matrix.as_ref().expect("noted").after, "9/9 (weak probe pod-log)");
         record.status = Some(status);

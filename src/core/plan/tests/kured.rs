@@ -9,8 +9,7 @@ use serde_json::{Value, json};
 use super::play::Play;
 use super::world::{Coming, Scene, TARGET, later};
 use crate::api::record::KuredRecord;
-use crate::api::{Asked, Document, GateId, Phase, Policy, QuestionSource, SourceId, names};
-use crate::plan::{parse_time, phase_of};
+use crate::api::{Action, Asked, Document, GateId, Phase, Policy, QuestionSource, SourceId, names};
 
 pub(super) const LOCK: &str = names::ANNOTATION_KURED_LOCK;
 const GARBAGE: &str = "worker2";
@@ -245,7 +244,7 @@ impl Scene {
             assert!(line == "cordoned by maint, owned" || left_by_kured, "kured goes, and the node is {line}");
         }
         let record = self.record.as_ref().expect("kured goes without a record");
-        let phase = phase_of(record);
+        let phase = record.phase();
         assert!(
             matches!(phase, Phase::Acting | Phase::BackingOut | Phase::Returning),
             "kured goes while the run is {phase}"
@@ -313,10 +312,10 @@ impl Scene {
         let status = record.status.clone().unwrap_or_default();
         let kured = status.kured.clone().unwrap_or_else(KuredRecord::default);
         let valid = status.intent.as_ref().is_some_and(|intent| {
-            json!(intent.boot_id) == boot && parse_time(Some(&intent.valid_until)).is_some_and(|until| at < until)
+            json!(intent.boot_id) == boot && intent.valid_until.instant().is_some_and(|until| at < until)
         });
-        let go = phase_of(record) == Phase::Acting
-            && record.spec.action == "kured"
+        let go = record.phase() == Phase::Acting
+            && record.spec.action == Action::Kured
             && valid
             && kured.closing.is_none()
             && !names_target;

@@ -4,11 +4,11 @@ use jiff::Timestamp;
 
 use super::world::{Scene, TARGET, later};
 use crate::api::record::{Maintenance, MaintenanceSpec, MaintenanceStatus, Word};
-use crate::api::{Asked, Document, Phase, SourceId, names};
+use crate::api::{Action, Asked, Document, Phase, SourceId, Time, names};
 use crate::dns::Tally;
 use crate::drain::Answers;
 use crate::facts::Facts;
-use crate::plan::{Act, FINALIZER, Step, StepInput, parse_time, phase_of, step};
+use crate::plan::{Act, FINALIZER, Step, StepInput, step};
 
 /// A turn after which nothing changes for this many seconds is the end: more than every deadline of the play.
 const QUIET_SECONDS: i64 = 200;
@@ -204,7 +204,7 @@ impl Play {
         let value = serde_json::to_value(status).expect("JSON");
         let record = self.scene.record.as_mut().expect("a record");
         record.status = Some(serde_json::from_value(value).expect("the same again"));
-        let phase = phase_of(record);
+        let phase = record.phase();
         if phase != self.phase() {
             self.phases.push(phase);
         }
@@ -214,11 +214,11 @@ impl Play {
     fn programs(&mut self) {
         let Some(record) = &self.scene.record else { return };
         let status = self.status();
-        if record.spec.action != "external" {
+        if record.spec.action != Action::External {
             return;
         }
         let now = self.scene.now;
-        let valid = status.intent.as_ref().is_some_and(|intent| parse_time(Some(&intent.valid_until)) > Some(now));
+        let valid = status.intent.as_ref().is_some_and(|intent| intent.valid_until.instant() > Some(now));
         let told = status.outbox.iter().any(|entry| entry.kind == "go" && entry.severity == "info");
         let (waits, claimed, done) =
             (record.spec.command_waits, record.spec.claimed.is_some(), record.spec.action_done.is_some());
@@ -236,7 +236,7 @@ impl Play {
 
     /// What holds at every turn.
     fn check(&mut self, record: &Maintenance, facts: &Facts, decided: &Step) {
-        let before = phase_of(record);
+        let before = record.phase();
         assert!(decided.wake_at >= self.scene.now, "it wakes in the past");
         let (was, is) = (record.status.clone().unwrap_or_default(), &decided.status);
         if before.is_in_flight() && was.term < self.scene.term {
@@ -247,7 +247,7 @@ impl Play {
             );
         }
         let stopped = self.stopped();
-        let late = parse_time(is.deadline.as_ref()).is_some_and(|deadline| self.scene.now >= deadline);
+        let late = is.deadline.as_ref().and_then(Time::instant).is_some_and(|deadline| self.scene.now >= deadline);
         for act in &decided.acts {
             let acts = matches!(act, Act::Evict(_) | Act::CreateActionPod { .. });
             assert!(!(acts && stopped), "{act:?} while something says no");
@@ -258,11 +258,11 @@ impl Play {
                 assert!(!self.scene.pods_created.contains(boot_id), "a second act on one boot");
             }
             if matches!(act, Act::Evict(_)) {
-                assert_eq!(was.strategy, "drain", "an eviction without a drain");
+                assert_eq!(was.strategy.as_str(), "drain", "an eviction without a drain");
             }
         }
         self.check_grant(record, &was, is);
-        let ends = is.phase.parse::<Phase>().expect("a phase");
+        let ends = is.phase.get().expect("a phase");
         if was.committed_at.is_some() && matches!(ends, Phase::Failed | Phase::Cancelled) && !before.is_terminal() {
             let may = ["NodeReplaced", "AcceptedUnproven"];
             assert!(may.contains(&is.outcome.as_str()), "after commit it ended {ends} {}", is.outcome);
@@ -302,7 +302,7 @@ impl Play {
         let kured = was.kured.clone().unwrap_or_default();
         assert!(is.kured.as_ref().is_none_or(|kured| kured.grants <= 2), "a third grant");
         let given = |status: &MaintenanceStatus| status.intent.as_ref().map(|intent| intent.valid_until.clone());
-        if record.spec.action != "kured" || given(is).is_none() || given(is) == given(was) {
+        if record.spec.action != Action::Kured || given(is).is_none() || given(is) == given(was) {
             return;
         }
         let line = self.scene.node_line();
@@ -310,7 +310,7 @@ impl Play {
         assert!(line == "cordoned by maint, owned" || theirs, "granted, and the node is {line}");
         assert!(!self.stopped(), "granted while something says no");
         assert!(is.kured.as_ref().is_some_and(|kured| kured.closing.is_none()), "granted while another is closed");
-        let until = parse_time(given(is).as_ref()).expect("a time");
+        let until = given(is).as_ref().and_then(Time::instant).expect("a time");
         assert!(until <= later(self.scene.now, 30), "granted for too long");
         if given(was).is_none() {
             let annotations = record.metadata.annotations.clone().unwrap_or_default();

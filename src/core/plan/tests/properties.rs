@@ -6,8 +6,8 @@ use super::canary::{Fate, WELL};
 use super::kured::*;
 use super::play::Play;
 use super::table::*;
-use crate::api::Phase;
 use crate::api::record::{Maintenance, MaintenanceSpec};
+use crate::api::{Action, Phase, Trigger};
 use crate::gates::testing::mutations;
 use crate::plan::Act;
 
@@ -136,9 +136,9 @@ fn a_spoilt_record_never_makes_it_act() {
     for spec in [reboot, restart, program, by_kured, by_kured_by_hand] {
         let mut play = Play::new(spec());
         play.records = true;
-        if spec().action == "kured" {
+        if spec().action == Action::Kured {
             quiet_kured(&mut play.scene);
-            play.scene.kured().wants = spec().trigger == "unattended";
+            play.scene.kured().wants = spec().trigger == Trigger::Unattended;
             // Withdrawn once, so that what is kept of that is spoilt too.
             play.run_until(Phase::Acting, 0);
             play.until_granted();
@@ -169,7 +169,7 @@ fn a_spoilt_record_never_makes_it_act() {
                 let decided = play.decide_at(&spoilt, &facts, now);
                 let given = decided.status.intent.as_ref();
                 let before = spoilt.status.as_ref().and_then(|status| status.intent.as_ref());
-                if record.spec.action == "kured" && granted.is_none() && given != before {
+                if record.spec.action == Action::Kured && granted.is_none() && given != before {
                     assert_eq!(given, None, "{told}: granted, and not by the whole record");
                 }
                 for act in irreversible(&decided.acts) {

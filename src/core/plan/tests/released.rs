@@ -6,8 +6,7 @@ use super::play::Play;
 use super::table::{power_loss, with_kured};
 use super::world::{TARGET, UID};
 use crate::api::record::Maintenance;
-use crate::api::{Phase, SourceId, names};
-use crate::plan::{parse_time, phase_of};
+use crate::api::{Phase, SourceId, Time, names};
 
 macro_rules! stored {
     ($state:literal) => {
@@ -18,12 +17,12 @@ macro_rules! stored {
 /// The run in this phase under a new leader, on a drained node that matches what it recorded.
 fn upgraded(records: &str, phase: Phase) -> Play {
     let mut records = records.lines().map(|line| serde_json::from_str::<Maintenance>(line).unwrap());
-    let mut record = records.find(|record| phase_of(record) == phase).unwrap();
+    let mut record = records.find(|record| record.phase() == phase).unwrap();
     (record.spec.node_name, record.metadata.uid) = (TARGET.to_owned(), Some(UID.to_owned()));
     let status = record.status.clone().unwrap();
     let mut play = Play::new(record.spec.clone());
     let scene = &mut play.scene;
-    (scene.now, scene.term) = (parse_time(status.step_started_at.as_ref()).unwrap(), status.term + 1);
+    (scene.now, scene.term) = (status.step_started_at.as_ref().and_then(Time::instant).unwrap(), status.term + 1);
     scene.record = Some(record);
     scene.world.of(SourceId::TargetPods).clear();
     let (recorded, node) = (status.node.unwrap(), scene.find(TARGET).unwrap());

@@ -180,7 +180,7 @@ fn who_would_not_lead_is_not_handed_over_to() {
         on_the_target(&mut play.scene);
         let mut record = play.scene.record.clone().expect("a record");
         // Persons' wishes have no turns.
-        Trigger::Manual.as_str().clone_into(&mut record.spec.trigger);
+        record.spec.trigger = Trigger::Manual.into();
         let other = other_run(node, phase, blocked);
         let facts = beside(&mut play, &record, &other);
         let step = play.decide(&record, &facts, &Answers::default());

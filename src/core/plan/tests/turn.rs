@@ -27,7 +27,7 @@ fn other(node: &str, created: &str, with: &Value) -> Value {
 /// A turn or two of worker2's wish of 00:30 beside these others; answers where it is and what it says.
 fn beside(others: Vec<Value>, trigger: &str, leader_on: Option<&str>) -> (Phase, String) {
     let mut wish = spec("reboot", "pod");
-    trigger.clone_into(&mut wish.trigger);
+    wish.trigger = trigger.into();
     let mut play = Play::new(wish);
     let created = "2026-11-30T00:30:00Z".parse().expect("a time");
     let record = play.scene.record.as_mut().expect("a record");

@@ -5,11 +5,10 @@ use serde_json::json;
 use super::play::{Play, spec};
 use super::world::{TARGET, later};
 use crate::api::record::{FindingRecord, Maintenance};
-use crate::api::{Moment, Trigger, names};
+use crate::api::{Moment, Time, Trigger, names};
 use crate::config::Scope;
 use crate::facts::{self, Item, Observation, Source};
 use crate::gates::Survey;
-use crate::plan::stamp;
 use crate::report::{self, CheckReport, Clock, Origin, Paint, Question, StatusInput, StatusReport};
 use crate::state::since_of_wish;
 
@@ -36,7 +35,7 @@ fn since_when_stays_while_other_findings_come() {
     play.scene.set_ready("worker3", false);
     play.turn();
     assert!(play.status().findings.iter().any(|finding| finding.reason == "NodeNotReady"), "{}", play.told());
-    assert!(since < stamp(play.scene.now));
+    assert!(since < Time::from(play.scene.now));
     assert_eq!(on_hold(&play).since, Some(since));
 }
 
@@ -79,7 +78,7 @@ fn check_status_record_and_event_say_the_same() {
     for text in texts {
         let (_, rest) = text.split_once(&format!("{}, since ", finding.message)).expect(&text);
         for words in [
-            &since["2026-11-30T".len()..],
+            &since.as_str()["2026-11-30T".len()..],
             "Node worker2: metadata.annotations[maint.dev/hold] is held by ben, wanted not there, or over",
             "needs the end of the hold (`maint release NODE`); heals by itself, the wait ends at 2026-12-01T08:00:00Z",
             "maint explain NodeOnHold",

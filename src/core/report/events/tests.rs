@@ -1,6 +1,7 @@
 //! What is told, and that a repeated step tells nothing new.
 
 use super::*;
+use crate::api::Time;
 use crate::api::record::{MaintenanceSpec, NodeRecord};
 
 fn at(seconds: i64) -> Timestamp {
@@ -23,7 +24,7 @@ fn record() -> Maintenance {
 fn status(phase: &str, seconds: i64) -> MaintenanceStatus {
     MaintenanceStatus {
         phase: phase.into(),
-        step_started_at: Some(stamp(at(seconds))),
+        step_started_at: Some(Time::from(at(seconds))),
         message: "a sentence".into(),
         ..MaintenanceStatus::default()
     }
@@ -35,7 +36,7 @@ fn finding(gate: &str, status: &str, reason: &str) -> FindingRecord {
         status: status.into(),
         reason: reason.into(),
         message: "it is so".into(),
-        since: Some(stamp(at(-5))),
+        since: Some(Time::from(at(-5))),
         ..FindingRecord::default()
     }
 }
@@ -109,7 +110,7 @@ fn each_gate_that_holds_a_run_up_is_told_under_its_own_reason_and_again_after_a_
     ];
     for (phase, seconds, count, number) in rows {
         let mut status = status(phase, 0);
-        status.blocked_since = Some(stamp(at(0)));
+        status.blocked_since = Some(Time::from(at(0)));
         status.findings = vec![
             finding("coredns-hpa", "block", "HPAScalingInactive"),
             finding("attachments", "unknown", "ObservationFailed"),
@@ -131,7 +132,7 @@ fn each_gate_that_holds_a_run_up_is_told_under_its_own_reason_and_again_after_a_
 
 #[test]
 fn a_halt_is_told_when_it_begins_and_when_it_ends() {
-    let halted_before = |phase: &str| MaintenanceStatus { halted_since: Some(stamp(at(3))), ..status(phase, 0) };
+    let halted_before = |phase: &str| MaintenanceStatus { halted_since: Some(Time::from(at(3))), ..status(phase, 0) };
     let halted_after =
         |phase: &str| MaintenanceStatus { findings: vec![finding("control", "block", "Halted")], ..status(phase, 0) };
     let begins = ["Maintenance MaintenanceHalted Warning 1", "Node MaintenanceHalted Warning 1"];

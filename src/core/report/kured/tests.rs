@@ -1,12 +1,13 @@
 //! What is told of kured at each step of a run by it.
 
 use super::*;
+use crate::api::Time;
 use crate::api::record::{Closing, FindingRecord, Intent, Sentinel};
 use crate::report::testing::{at, record};
 use crate::report::{Follow, Paint, story};
 
-fn text(time: &str) -> String {
-    format!("2026-11-30T{time}Z")
+fn text(time: &str) -> Time {
+    format!("2026-11-30T{time}Z").as_str().into()
 }
 
 /// A run by kured in this phase since 01:20:00; kured looks every minute.
@@ -45,7 +46,7 @@ fn blocked(status: &mut MaintenanceStatus, _: &mut KuredRecord) {
 
 fn sentinel(_: &mut MaintenanceStatus, kured: &mut KuredRecord) {
     let (path, asked_at) = ("/var/run/reboot-required".to_owned(), text("01:20:40"));
-    kured.sentinel = Some(Sentinel { path, asked_at, removed_at: String::new() });
+    kured.sentinel = Some(Sentinel { path, asked_at, removed_at: Time::default() });
 }
 
 #[test]
@@ -62,7 +63,7 @@ fn the_line_below_tells_what_kured_is_waited_for_and_how_long_at_most() {
         ("for another grant", by_kured("Acting", closing(false, true)), "Acting: closes what kured was granted"),
         (
             "its lock",
-            by_kured("Returning", |_, kured| kured.seen_lock = Some(text("01:21:20"))),
+            by_kured("Returning", |_, kured| kured.seen_lock = Some(text("01:21:20").to_string())),
             "Returning: kured has its lock: it drains what is left and reboots",
         ),
         ("draining", by_kured("Draining", |_, _| {}), "Draining"),
@@ -124,7 +125,7 @@ fn the_story_tells_question_grant_lock_and_what_is_awaited() {
         ),
         (
             "committed",
-            by_kured("Returning", |_, kured| (kured.seen_lock, kured.grants) = (Some(text("01:21:20")), 1)),
+            by_kured("Returning", |_, kured| (kured.seen_lock, kured.grants) = (Some(text("01:21:20").to_string()), 1)),
             "  looks    every 60 s
   grant    used once
   lock     taken by kured at 2026-11-30T01:21:20Z

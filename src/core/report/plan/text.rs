@@ -2,13 +2,14 @@
 
 use std::fmt::Write as _;
 
-use super::super::paint::{Paint, tame};
+use super::super::paint::Paint;
 use super::super::table::{length, table};
 use super::super::text::{push, push_finding, push_not_asked, since};
 use super::{PlanHead, PlanOrderReport, PlanReport};
 use crate::api::Status;
 use crate::drain::length as in_words;
 use crate::preview::{BY_THE_CLOCK, Begin, Drain};
+use crate::text::tame;
 
 /// The last line of both.
 const NOTHING_CHANGED: &str = "Nothing was changed.";

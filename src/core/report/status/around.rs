@@ -12,7 +12,6 @@ use crate::api::{Phase, Status, Trigger};
 use crate::config::Mode;
 use crate::facts::{Item, Observation};
 use crate::kured::{Places, look, places};
-use crate::plan::phase_of;
 
 /// The locks of kured; what could not be read is told.
 pub(super) fn locks(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<String>) -> Vec<LockEntryReport> {
@@ -111,7 +110,7 @@ pub(super) fn places_in_line(records: &[Maintenance]) -> Vec<(&str, usize)> {
 
 /// An unattended wish.
 pub(super) fn is_wish(record: &Maintenance) -> bool {
-    phase_of(record) == Phase::Pending && record.spec.trigger == Trigger::Unattended.as_str()
+    record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended
 }
 
 /// Whether gates stop a wish, so that those behind it go first.

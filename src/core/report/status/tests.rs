@@ -334,7 +334,7 @@ fn the_screen_tells_windows_and_mode_only_of_a_configuration_that_was_given() {
 fn wishes_are_shown_in_their_line() {
     let wish = |name: &str, created: &str, trigger: &str, blocked: bool| {
         let mut record = record("Pending", |status| {
-            status.blocked_since = blocked.then(|| "2026-11-30T01:00:00Z".to_owned());
+            status.blocked_since = blocked.then(|| "2026-11-30T01:00:00Z".into());
         });
         record.metadata.name = Some(name.into());
         record.metadata.creation_timestamp = Some(k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(at(created)));

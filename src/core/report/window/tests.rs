@@ -19,7 +19,11 @@ fn began(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenance {
         "boot a -> b, matrix 9/9 -> 9/9".clone_into(&mut status.message);
         status.timeline = vec![
             TimelineEntry { at: "2026-11-30T00:50:00Z".into(), phase: "Pending".into(), message: "asked".into() },
-            TimelineEntry { at: format!("2026-11-30T{time}Z"), phase: "Cordoning".into(), message: "go".into() },
+            TimelineEntry {
+                at: format!("2026-11-30T{time}Z").as_str().into(),
+                phase: "Cordoning".into(),
+                message: "go".into(),
+            },
         ];
     });
     record.metadata.name = Some(format!("{node}-1"));
@@ -50,11 +54,11 @@ fn finding(gate: &str, reason: &str, message: &str) -> FindingRecord {
 
 fn wish(node: &str, findings: Vec<FindingRecord>) -> Maintenance {
     let mut record = record("Pending", |status| {
-        status.blocked_since = (!findings.is_empty()).then(|| "2026-11-30T02:00:00Z".to_owned());
+        status.blocked_since = (!findings.is_empty()).then(|| "2026-11-30T02:00:00Z".into());
         status.findings = findings;
     });
     record.metadata.name = Some(format!("{node}-1"));
-    "unattended".clone_into(&mut record.spec.trigger);
+    record.spec.trigger = "unattended".into();
     node.clone_into(&mut record.spec.node_name);
     record
 }

@@ -6,14 +6,14 @@ use jiff::Timestamp;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use serde::Serialize;
 
-use super::super::paint::{Paint, tame};
+use super::super::paint::Paint;
 use super::super::table::{length, table};
 use super::super::text::since;
 use super::super::{dns, story};
 use super::WindowVerdict;
 use crate::api::record::{MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus};
 use crate::api::{Status, names};
-use crate::plan::parse_time;
+use crate::text::tame;
 
 /// A report as one document for programs: `kind: MaintenanceReport`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -74,8 +74,7 @@ pub fn report_text(report: &MaintenanceReport, paint: Paint, now: Timestamp) -> 
     let line = tame(&format!("{}: {}", status.verdict.to_uppercase(), status.message));
     let mut text = format!("{} {}\n", paint.mark(worth), paint.status(worth, &line));
     if let Some(window) = &report.spec.window {
-        let made =
-            parse_time(Some(&status.made_at)).map_or_else(String::new, |at| format!(", made {}", since(at, now)));
+        let made = status.made_at.instant().map_or_else(String::new, |at| format!(", made {}", since(at, now)));
         let context = format!("{} to {}, mode {}{made}", window.starts_at, window.ends_at, status.mode);
         let _ = writeln!(text, "  {}", paint.dim(&tame(&context)));
     }
@@ -91,7 +90,7 @@ fn runs(text: &mut String, status: &MaintenanceReportStatus) {
         .iter()
         .map(|run| {
             let result =
-                if run.outcome.is_empty() { run.phase.clone() } else { format!("{} ({})", run.phase, run.outcome) };
+                if run.outcome.is_empty() { run.phase.to_string() } else { format!("{} ({})", run.phase, run.outcome) };
             vec![tame(&run.node), tame(&result), length(run.seconds), tame(&run.record), tame(&run.message)]
         })
         .collect();
@@ -109,8 +108,8 @@ fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) 
             let reason = if one.would_have_started { "would have begun" } else { &one.reason };
             vec![
                 tame(&one.node),
-                time(&one.asked_at),
-                time(&one.blocked_since),
+                time(one.asked_at.as_str()),
+                time(one.blocked_since.as_str()),
                 tame(if reason.is_empty() { "-" } else { reason }),
                 tame(&one.message),
             ]

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use maint_core::api::QuestionSource;
+use maint_core::api::{QuestionSource, Time};
 use maint_core::kured::answer::Answer;
 use serde_json::{Value, json};
 
@@ -124,7 +124,7 @@ impl Memory {
     pub fn shown(&self) -> Value {
         let shown = self.nodes.iter().filter_map(|(node, heard)| {
             let (at, answer, source) = heard.asked.as_ref()?;
-            Some(json!({"node": node, "at": maint_core::plan::stamp(*at), "answer": answer, "source": source}))
+            Some(json!({"node": node, "at": Time::from(*at), "answer": answer, "source": source}))
         });
         Value::Array(shown.collect())
     }

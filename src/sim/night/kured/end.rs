@@ -1,7 +1,6 @@
 //! What a night with kured came to, read out of its history and its last state.
 
 use maint_core::api::record::Maintenance;
-use maint_core::plan::phase_of;
 use serde_json::Value;
 
 use super::{KuredNight, Scenario, Scene};
@@ -31,7 +30,7 @@ impl Run {
         let status = record.status.clone().unwrap_or_default();
         Self {
             node: record.spec.node_name.clone(),
-            phase: phase_of(record).as_str().to_owned(),
+            phase: record.phase().as_str().to_owned(),
             outcome: status.outcome,
             message: status.message,
             grants: status.kured.map_or(0, |kured| kured.grants),
@@ -51,7 +50,7 @@ impl KuredNight {
     pub fn order(&self) -> Vec<&str> {
         let began = |record: &Maintenance| {
             let timeline = &record.status.as_ref()?.timeline;
-            timeline.iter().find(|entry| entry.phase == "Cordoning").map(|entry| entry.at.clone())
+            timeline.iter().find(|entry| entry.phase.as_str() == "Cordoning").map(|entry| entry.at.to_string())
         };
         let mut found: Vec<(String, &str)> =
             self.records.iter().filter_map(|one| Some((began(one)?, one.spec.node_name.as_str()))).collect();
@@ -169,7 +168,7 @@ impl Scene {
         reported
             && !self.lock().is_some_and(|text| has_lock_of_ours(&text))
             && self.records().iter().all(|record| {
-                let phase = phase_of(record);
+                let phase = record.phase();
                 let told = record.status.as_ref().is_none_or(|status| delivered(&status.outbox));
                 let let_go =
                     record.metadata.finalizers.as_ref().is_none_or(Vec::is_empty) || self.keeps_for_garbage(record);

@@ -2,7 +2,6 @@
 
 use std::time::Duration;
 
-use maint_core::plan;
 use maint_engine::request::Field;
 use serde_json::{Value, json};
 
@@ -159,7 +158,7 @@ fn happens_at_once(scene: &Scene, kind: Mischief, node: &str) -> bool {
         Mischief::Ghost | Mischief::Foreign | Mischief::Garbage | Mischief::Format => may_write_lock(scene),
         Mischief::Cordons => !is_cordoned(),
         Mischief::Uncordons => is_cordoned(),
-        Mischief::Cancels => scene.record(node).is_some_and(|record| !plan::phase_of(&record).is_terminal()),
+        Mischief::Cancels => scene.record(node).is_some_and(|record| !record.phase().is_terminal()),
         _ => true,
     }
 }

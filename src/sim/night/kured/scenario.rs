@@ -8,7 +8,6 @@ use jiff::Timestamp;
 use maint_core::api::record::{Maintenance, MaintenanceSpec};
 use maint_core::api::{Phase, Trigger};
 use maint_core::config::{Mode, PodAction, Settings};
-use maint_core::plan::phase_of;
 use maint_engine::request::Requests;
 use maint_engine::runtime::Clock;
 use serde_json::json;
@@ -333,7 +332,7 @@ async fn drain_fails(scene: &Scene) {
 /// The receiver of the messages is away until all nodes are proven.
 async fn nobody_hears(scene: &Scene) {
     scene.stage.mail.set_away(true);
-    let proven = |scene: &Scene, node: &&str| scene.record(node).is_some_and(|one| phase_of(&one) == Phase::Succeeded);
+    let proven = |scene: &Scene, node: &&str| scene.record(node).is_some_and(|one| one.phase() == Phase::Succeeded);
     scene.until(|scene| NODES.iter().all(|node| proven(scene, node))).await;
     scene.stage.mail.set_away(false);
 }
@@ -392,8 +391,8 @@ async fn superseded(scene: &Scene) {
     let spec = MaintenanceSpec {
         node_name: "n3".to_owned(),
         scope: "reboot".to_owned(),
-        action: "kured".to_owned(),
-        trigger: Trigger::Manual.as_str().to_owned(),
+        action: "kured".into(),
+        trigger: Trigger::Manual.into(),
         requested_by: "person".to_owned(),
         reason: "now, please".to_owned(),
         start_timeout_seconds: Some(600),

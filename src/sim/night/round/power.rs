@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
+use maint_core::api::Verdict;
 use maint_core::api::record::{FindingRecord, MaintenanceReport};
-use maint_core::gates::Verdict;
 use maint_core::monitor::verdict_of;
 use serde_json::json;
 

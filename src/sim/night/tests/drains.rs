@@ -40,8 +40,8 @@ fn a_drain_that_waits_costs_few_requests_and_no_writes() {
     let night = night(&WAITS(), &Plan { seed: 1, ..Plan::default() });
     let turned = |phase: &str| {
         let status = night.record.as_ref().and_then(|record| record.status.clone()).expect("a status");
-        let entry = status.timeline.iter().find(|entry| entry.phase == phase).expect("the phase");
-        entry.at.parse::<Timestamp>().expect("a time")
+        let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase).expect("the phase");
+        entry.at.instant().expect("a time")
     };
     // The pods that may go are gone by the second minute.
     let (from, to) = (turned("Draining") + jiff::SignedDuration::from_mins(1), turned("BackingOut"));
@@ -161,8 +161,8 @@ fn drained(night: &Night, record: &str) -> (Timestamp, Timestamp) {
     let status = last.status.expect("a status");
     assert_eq!((status.phase.as_str(), status.outcome.as_str()), ("Succeeded", "Proven"), "{record}: {status:#?}");
     let at = |phase: &str| {
-        let entry = status.timeline.iter().find(|entry| entry.phase == phase).expect("the phase");
-        entry.at.parse::<Timestamp>().expect("a time")
+        let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase).expect("the phase");
+        entry.at.instant().expect("a time")
     };
     (at("Draining"), at("Acting"))
 }

@@ -54,8 +54,8 @@ fn a_first_leader_on_the_target_hands_over_at_once() {
 fn unattended_nights_keep_to_their_window() {
     let turns = |night: &Night, phase: &str| {
         let status = night.record.as_ref().and_then(|record| record.status.clone()).expect("a status");
-        let entry = status.timeline.iter().find(|entry| entry.phase == phase);
-        entry.unwrap_or_else(|| panic!("never {phase}: {}", story(night))).at.clone()
+        let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase);
+        entry.unwrap_or_else(|| panic!("never {phase}: {}", story(night))).at.to_string()
     };
     // It wakes at the very second, without having looked every few seconds before.
     let opens = check(Scenario::named("window-opens").expect("a scenario"));

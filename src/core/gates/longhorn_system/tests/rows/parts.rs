@@ -189,7 +189,7 @@ pub(super) const MANAGERS: &[Row] = &[
     (
         "a post-check names it",
         |w| *manager(w, "worker2") = instance_manager("worker2", &["pvc-z-e-0"]),
-        |c| (c.moment, c.target) = (crate::api::Moment::Settle, crate::post_check::NO_NODE.to_owned()),
+        |c| (c.moment, c.target) = (crate::api::Moment::Settle, crate::gates::NO_NODE.to_owned()),
         crate::api::Status::Warn,
         Reason::LonghornInstanceManagerOrphaned,
         "instance manager instance-manager-worker2 on worker2 still lists engine pvc-z-e-0, which does not exist: its \

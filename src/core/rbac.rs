@@ -5,9 +5,10 @@
 
 mod manifest;
 
+use crate::api::names::POD_LOG;
 use crate::facts::{Namespaces, SOURCES, SourceSpec};
 
-use super::names;
+use crate::api::names;
 
 /// maint's namespace in the manifests, equal to the default of the setting `namespace`.
 pub const OWN: &str = "maint";
@@ -15,8 +16,6 @@ pub const OWN: &str = "maint";
 pub const ACTIONS: &str = "maint-actions";
 /// Where kured runs by its own manifest and by its chart's documentation.
 pub const KURED: &str = "kube-system";
-/// The namespace of the pods of probe `pod-log`, equal to the default of `[matrix] pod_log_namespace`.
-pub const POD_LOG: &str = "maint-probe";
 /// Events about objects without a namespace (Nodes, records) must be in this one (validation of events.k8s.io/v1).
 const EVENTS: &str = "default";
 

@@ -2,12 +2,11 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{parse_time, stamp};
-use crate::api::ReportKind;
+use super::{WindowInput, is_ripe, name_of};
 use crate::api::record::{MaintenanceReport, MaintenanceReportSpec, WindowSpan};
+use crate::api::{ReportKind, Time};
 use crate::config::Settings;
-use crate::planted::{self, Bug};
-use crate::report::{WindowInput, is_ripe, name_of};
+use crate::mutant;
 use crate::windows;
 
 /// How far back a missing report is still made: after that nobody waits for it.
@@ -24,8 +23,8 @@ pub fn spans(settings: &Settings, now: Timestamp) -> Vec<WindowSpan> {
         .into_iter()
         .map(|opening| WindowSpan {
             opening: opening.id(),
-            starts_at: stamp(opening.starts_at),
-            ends_at: stamp(opening.ends_at),
+            starts_at: Time::from(opening.starts_at),
+            ends_at: Time::from(opening.ends_at),
         })
         .collect()
 }
@@ -41,7 +40,8 @@ pub fn begun(span: &WindowSpan) -> MaintenanceReport {
 /// Whether the report of this opening is to be made now.
 #[must_use]
 pub fn is_due(input: &WindowInput<'_>) -> bool {
-    let ended = parse_time(Some(&input.span.ends_at));
+    let ended = input.span.ends_at.instant();
     let patient = ended.is_some_and(|ended| input.now.duration_since(ended) < PATIENCE);
-    (is_ripe(input) || !patient) && !planted::is(Bug::NeverReports)
+    mutant!(NeverReports => return false);
+    is_ripe(input) || !patient
 }
