@@ -22,6 +22,7 @@ mod live;
 mod lock;
 mod logging;
 mod matrix;
+mod output;
 mod plan;
 mod post_check;
 mod reboot;

@@ -7,11 +7,11 @@ use maint_core::api::{Finding, Moment, SourceId, Trigger, UnknownName};
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::{Facts, Item, Observation};
 use maint_core::gates::{Survey, sources_of};
-use maint_core::report::{self, CheckReport, Question};
 use maint_core::state::{Since, since_of_wish};
 
 use super::input::{Gathered, Input, machine_clock};
 use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::output::{self, CheckReport, Question};
 
 /// Arguments of `check`.
 #[derive(Debug, Args)]
@@ -40,7 +40,7 @@ impl Check {
         let mut gathered = self.input.gather(common, &settings, sources, self.node.as_deref()).await?;
         let report = self.judge(&mut gathered, &settings, &scope)?;
         match common.output {
-            Output::Text => terminal::data(&report::check(&report, common.paint()))?,
+            Output::Text => terminal::data(&output::check(&report, common.paint()))?,
             Output::Json => terminal::json(&report)?,
         }
         Ok(report.verdict.into())

@@ -2,11 +2,11 @@
 
 use clap::Args;
 use maint_core::doctor::{self, Input as Question};
-use maint_core::report::{self, DoctorReport};
 
 use super::cluster::Session;
 use super::input::{Input, machine_clock};
 use super::{Common, Exit, Output, terminal};
+use crate::cli::output::{self, DoctorReport};
 
 /// Shown below `maint doctor --help`.
 pub const HELP: &str = "\
@@ -51,7 +51,7 @@ impl Doctor {
         });
         let report = DoctorReport::new(machine_clock(), gathered.now, gathered.origin, answers);
         match common.output {
-            Output::Text => terminal::data(&report::doctor(&report, common.paint()))?,
+            Output::Text => terminal::data(&output::doctor(&report, common.paint()))?,
             Output::Json => terminal::json(&report)?,
         }
         Ok(report.verdict.into())

@@ -7,7 +7,7 @@ use std::time::Duration;
 use maint_core::api::record::{Maintenance, Word};
 use maint_core::api::{Outcome, Phase};
 use maint_core::jiff::Timestamp;
-use maint_core::report::{Follow, RunDocument, verdict};
+use maint_core::report::Follow;
 use maint_engine::drive::Records as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
@@ -16,6 +16,7 @@ use maint_engine::runtime::Instant;
 use super::cluster::{Session, is_before_commit, name_of};
 use super::interrupt::Interrupts;
 use super::{Common, Exit, Output, terminal};
+use crate::cli::output::{RunDocument, verdict};
 
 /// Between two looks at the record.
 const LOOK: Duration = Duration::from_secs(1);
@@ -358,8 +359,9 @@ fn interrupted(name: &str, record: Option<&Maintenance>) -> String {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use maint_core::api::record::{MaintenanceSpec, MaintenanceStatus};
+
+    use super::*;
 
     #[test]
     fn an_interrupt_says_what_goes_on_and_what_can_be_done() {

@@ -25,9 +25,9 @@ impl History {
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
         let (records, odd) = session.all().await?;
-        let history = report::History::new(&records, self.node.as_deref(), self.limit, session.now());
+        let history = output::History::new(&records, self.node.as_deref(), self.limit, session.now());
         match common.output {
-            Output::Text => terminal::data(&report::history(&history))?,
+            Output::Text => terminal::data(&output::history(&history))?,
             Output::Json => terminal::json(&history)?,
         }
         tell_left_out(&odd)?;

@@ -8,13 +8,13 @@ use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::Timestamp;
-use maint_core::report::{Clock, Origin};
 use maint_engine::observe::custom::questions;
 use maint_engine::ports::Wanted;
 
 use super::dump::{Dump, Limits};
 use super::live::Live;
 use super::{Common, time};
+use crate::cli::output::{Clock, Origin};
 
 /// Where to look.
 #[derive(Debug, Args)]

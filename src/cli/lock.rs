@@ -7,7 +7,6 @@ use maint_core::api::{SourceId, names};
 use maint_core::facts::{Facts, Item, Maintenance, Observation};
 use maint_core::kured::release::{Change, Refusal, Wish, release};
 use maint_core::kured::{Place, Places, look, places};
-use maint_core::report::{self, LockReport};
 use maint_engine::execute::WriteError;
 use maint_engine::request::ReleasedLock;
 use serde_json::json;
@@ -15,6 +14,7 @@ use serde_json::json;
 use super::cluster::{Right, Session, explain, not_now};
 use super::input::{Gathered, Input, machine_clock};
 use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::output::{self, LockReport};
 
 const SOURCES: [SourceId; 3] = [SourceId::Nodes, SourceId::DaemonSets, SourceId::Maintenances];
 
@@ -94,7 +94,7 @@ impl Show {
         });
         let report = LockReport::new(machine_clock(), now, origin, locks.collect());
         match common.output {
-            Output::Text => terminal::data(&report::lock(&report, common.paint()))?,
+            Output::Text => terminal::data(&output::lock(&report, common.paint()))?,
             Output::Json => terminal::json(&report)?,
         }
         let stuck = report.locks.iter().any(|lock| lock.unreadable.is_some() || !lock.format_fits);

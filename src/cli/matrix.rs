@@ -8,8 +8,6 @@ use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::matrix::Matrix as Sweep;
-use maint_core::report::Glyphs;
-use maint_core::report::matrix::{MatrixReport, MatrixVerdict, Past, Style, Sweeps, changes, text};
 use maint_core::state::{self, GreenMatrix};
 use maint_engine::ports::Wanted;
 
@@ -17,6 +15,8 @@ use super::check::targets;
 use super::interrupt::Interrupts;
 use super::live::Live;
 use super::{Common, Exit, Output, terminal, time};
+use crate::cli::output::Glyphs;
+use crate::cli::output::matrix::{MatrixReport, MatrixVerdict, Past, Style, Sweeps, changes, text};
 
 /// Shown below `maint matrix --help`.
 pub const HELP: &str = "\

@@ -8,12 +8,12 @@ use maint_core::config::Scope;
 use maint_core::facts::{Facts, Observation};
 use maint_core::jiff::Timestamp;
 use maint_core::preview::{self, Input as Question};
-use maint_core::report::{self, PlanHead, PlanOrderReport, PlanReport};
 
 use super::check::{not_asked, targets};
 use super::cluster::Session;
 use super::input::{Gathered, Input, machine_clock, quoted};
 use super::{Common, Exit, Failure, Output, terminal, time};
+use crate::cli::output::{self, PlanHead, PlanOrderReport, PlanReport};
 
 /// Shown below `maint plan --help`.
 const HELP: &str = "\
@@ -87,7 +87,7 @@ impl Plan {
         let report =
             PlanReport::new(self.head(gathered), preview, command, question.settings.expected_duration_seconds);
         match common.output {
-            Output::Text => terminal::data(&report::plan(&report, common.paint()))?,
+            Output::Text => terminal::data(&output::plan(&report, common.paint()))?,
             Output::Json => terminal::json(&report)?,
         }
         Ok(report.verdict.into())
@@ -117,7 +117,7 @@ impl Plan {
         arguments.push_str(&common.arguments());
         let report = PlanOrderReport::new(self.head(gathered), candidates, previews, leader, limit, arguments);
         match common.output {
-            Output::Text => terminal::data(&report::order(&report, common.paint()))?,
+            Output::Text => terminal::data(&output::order(&report, common.paint()))?,
             Output::Json => terminal::json(&report)?,
         }
         Ok(report.verdict.into())

@@ -9,7 +9,7 @@ use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::post_check::{Asked, Next, PostCheck as Answer, Wait, examine, sources};
-use maint_core::report::{self, Clock as ClockOrigin, Origin, PostCheckReport, Waited, length};
+use maint_core::report::length;
 use maint_core::text::tame;
 use maint_engine::client::{ClientError, install_crypto_provider};
 use maint_engine::observe::LiveObserver;
@@ -20,6 +20,7 @@ use super::input::{Input, machine_clock};
 use super::interrupt::Interrupts;
 use super::live::{CannotAsk, patiently};
 use super::{Common, Exit, Failure, Format, terminal, time};
+use crate::cli::output::{self, Clock as ClockOrigin, Origin, PostCheckReport, Waited};
 
 /// Shown below `maint post-check --help`.
 pub const HELP: &str = "\
@@ -314,8 +315,8 @@ impl Watch<'_> {
 
 fn print(report: &PostCheckReport, common: &Common) -> anyhow::Result<()> {
     match common.format {
-        Format::Text => Ok(terminal::data(&report::post_check(report, common.paint()))?),
-        Format::Markdown => Ok(terminal::data(&report::post_check_markdown(report))?),
+        Format::Text => Ok(terminal::data(&output::post_check(report, common.paint()))?),
+        Format::Markdown => Ok(terminal::data(&output::post_check_markdown(report))?),
         Format::Json => terminal::json(report),
     }
 }

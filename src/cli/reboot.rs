@@ -4,7 +4,6 @@ use clap::Args;
 use maint_core::api::Action;
 use maint_core::api::record::MaintenanceSpec;
 use maint_core::config::{Scope, Settings};
-use maint_core::report::RunDocument;
 
 use super::ask::Ask;
 use super::cluster::{Session, name_of};
@@ -12,6 +11,7 @@ use super::follow::{Watcher, conclude};
 use super::interrupt::Interrupts;
 use super::who_acts::who_acts;
 use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::output::RunDocument;
 
 /// Arguments of `reboot`.
 #[derive(Debug, Args)]

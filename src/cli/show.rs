@@ -1,10 +1,10 @@
 //! `maint show NAME`: the whole story of a record.
 
 use clap::Args;
-use maint_core::report::{RunDocument, story};
 
 use super::cluster::Session;
 use super::{Common, Exit, Output, terminal};
+use crate::cli::output::{RunDocument, story};
 
 /// Arguments of `show`.
 #[derive(Debug, Args)]

@@ -3,12 +3,12 @@
 use maint_core::api::SourceId;
 use maint_core::api::record::Maintenance;
 use maint_core::facts::{self, FailureKind, Item, Listed, Observation};
-use maint_core::report::{StatusInput, StatusReport, StatusVerdict, status};
 use maint_engine::drive::Records as _;
 use maint_engine::execute::WriteError;
 
 use super::cluster::{Right, Session, explain};
 use super::{Common, Exit, Output, terminal};
+use crate::cli::output::{StatusInput, StatusReport, StatusVerdict, status};
 
 /// Runs the verb: 0, 5 if a run is held, 3 if a post-check is red or a pair broken, 4 if a part could not be read.
 ///

@@ -2,9 +2,8 @@
 
 use std::io::{IsTerminal as _, Write as _};
 
-use maint_core::report::{Glyphs, Paint};
-
 use super::{Color, Common};
+use crate::cli::output::{Glyphs, Paint};
 
 /// Writes data to stdout.
 pub fn data(text: &str) -> std::io::Result<()> {

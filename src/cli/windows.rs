@@ -2,9 +2,9 @@
 
 use clap::Args;
 use maint_core::jiff::Timestamp;
-use maint_core::report::{self, Clock, WindowsReport};
 
 use super::{Common, Exit, Output, terminal, time};
+use crate::cli::output::{self, Clock, WindowsReport};
 
 /// Arguments of `windows`.
 #[derive(Debug, Args)]
@@ -24,7 +24,7 @@ impl Windows {
         let (now, clock) = self.at.map_or_else(|| (machine_clock(), Clock::Machine), |at| (at, Clock::Given));
         let report = WindowsReport::new(&settings, now, clock);
         match common.output {
-            Output::Text => terminal::data(&report::windows(&report, common.paint()))?,
+            Output::Text => terminal::data(&output::windows(&report, common.paint()))?,
             Output::Json => terminal::json(&report)?,
         }
         Ok(Exit::Fine)

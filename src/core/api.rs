@@ -20,7 +20,7 @@ mod verdict;
 pub use crds::crds;
 pub use custom::{CustomId, Word};
 pub use finding::{Evidence, Finding, Status};
-pub(crate) use gate::names;
+pub use gate::names;
 pub use gate::{GateId, Moment, Policy, Strategy, Trigger, UnknownName};
 pub use lenient::Lenient;
 pub use outlook::{Heals, Outlook};

@@ -34,7 +34,7 @@ pub use budgets::{BudgetLook, Leave, Refusal, Verdict};
 pub use classify::{Class, Never, Stay};
 pub use next::{MOST_IN_A_STEP, Next, next};
 pub use operator::Operator;
-pub(crate) use plan::length;
+pub use plan::length;
 pub use plan::{DrainPlan, NeverPod, PlannedPod, PlannedWave, StayingPod};
 pub use rules::{SaidBy, Treatment};
 pub use view::{Entry, Question, View};

@@ -6,6 +6,10 @@
 //! Data flows `facts -> gates -> plan -> report`; `api` holds every name that is a contract with the outside;
 //! `state` is what the leader remembers in the cluster, `monitor` what it looks at between runs.
 
+// For `report/testing.rs`.
+#[cfg(test)]
+extern crate self as maint_core;
+
 pub mod api;
 pub mod config;
 pub mod dns;

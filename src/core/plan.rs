@@ -90,6 +90,7 @@ pub use canary::CANARY_REASONS;
 pub use failure::{Rejection, can_abort, can_retry};
 pub use incidents::api_lost;
 pub(crate) use kept::finding_of;
+pub use kept::record_of;
 pub(crate) use owned::is_proven;
 pub use seat::{OwnSeat, abstains};
 pub(crate) use turn::{Place, place_of};

@@ -5,13 +5,13 @@ use std::io::{self, IsTerminal as _};
 
 use maint_core::api::Status;
 use maint_core::jiff::Timestamp;
-use maint_core::report::Paint;
 use maint_core::text::tame;
 use maint_sim::demo::{Audience, Line, Outcome, Story, Voice};
 
 use super::super::interrupt::Interrupts;
 use super::super::{Common, Output, terminal};
 use super::files::Files;
+use crate::cli::output::Paint;
 
 /// Columns of the text; most terminals have as many.
 const COLUMNS: usize = 110;

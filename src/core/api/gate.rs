@@ -29,6 +29,7 @@ impl UnknownName {
 
 /// Declares a plain-string enum: variant, its name on the wire, its documentation. After `else` may stand a variant
 /// for names that are not known beforehand, whose type has `parse` and `as_str`; `ALL` does not have those.
+#[macro_export]
 macro_rules! names {
     ($(#[$meta:meta])* $type:ident, $kind:literal, { $($(#[$doc:meta])* $variant:ident = $name:literal,)* }
         $(else $(#[$open_doc:meta])* $open:ident($inner:ty))?) => {
@@ -91,7 +92,7 @@ macro_rules! names {
         }
     };
 }
-pub(crate) use names;
+pub use names;
 
 names! {
     /// The id of a gate: kebab-case, in configuration, JSON and metrics.

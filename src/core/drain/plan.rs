@@ -2,7 +2,7 @@
 
 mod text;
 
-pub(crate) use text::length;
+pub use text::length;
 
 use std::collections::BTreeMap;
 

@@ -9,7 +9,6 @@ use crate::facts::{FailureKind, Observation};
 use crate::gates::spec_of;
 use crate::gates::testing::{Case, NODES, World, ago, api_servers, good, node, node_lease, now};
 use crate::matrix::{CellVerdict, Readiness};
-use crate::report::{Paint, report_text};
 
 /// A leader, and an API that takes what it writes. The facts are always those of [`now`]; looks are a second apart.
 struct Leader {
@@ -216,8 +215,9 @@ fn a_person_accepts_what_he_saw_and_nothing_later() {
     leader.boots("worker2");
     assert_eq!((leader.looks(1, CUT).as_str(), leader.control()), ("r", Status::Block));
     assert_eq!((leader.looks(2, CUT).as_str(), leader.control()), ("rb", Status::Block));
-    let text = report_text(&leader.reports[0], Paint::PLAIN, now());
-    assert!(text.starts_with("BLOCKED post-check (worker2 booted") && text.contains("--accept WHY"), "{text}");
+    let status = leader.reports[0].status.as_ref().unwrap();
+    assert!(status.message.starts_with("post-check (worker2 booted"), "{status:?}");
+    assert!(!status.check.as_ref().unwrap().routine);
     leader.reports[0].spec.accepted = Some(Acceptance { by: "ops".into(), round: 1, ..Acceptance::default() });
     assert_eq!((leader.control(), leader.proofs().len()), (Status::Warn, 0));
     leader.boots("worker3");

@@ -40,7 +40,8 @@ impl Run<'_> {
     }
 }
 
-pub(super) fn record_of(finding: &Finding) -> FindingRecord {
+/// A finding as the status stores it.
+pub fn record_of(finding: &Finding) -> FindingRecord {
     FindingRecord {
         gate: finding.gate.as_str().to_owned(),
         status: finding.status.as_str().to_owned(),

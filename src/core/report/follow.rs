@@ -4,10 +4,9 @@ use jiff::Timestamp;
 
 use super::draining::{Key, Progress};
 use super::kured;
-use super::story::waits_for_done;
-use super::table::length;
+use super::length;
 use crate::api::record::{FindingRecord, Maintenance, TimelineEntry};
-use crate::api::{Phase, Time};
+use crate::api::{Action, Phase, Time};
 use crate::text::tame;
 
 /// Remembers what was told already.
@@ -157,6 +156,15 @@ fn stops(finding: &FindingRecord) -> bool {
 
 fn waits(finding: &FindingRecord) -> String {
     tame(&format!("waits for {} ({}): {}", finding.gate, finding.reason, finding.message))
+}
+
+/// Somebody was told to act and has not said that it is done.
+pub fn waits_for_done(record: &Maintenance) -> bool {
+    let spec = &record.spec;
+    record.phase() == Phase::Returning
+        && spec.action == Action::External
+        && !spec.command_waits
+        && spec.action_done.is_none()
 }
 
 #[cfg(test)]

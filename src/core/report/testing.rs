@@ -1,8 +1,10 @@
 //! Records for the tests of reports.
+//!
+//! `src/cli/output.rs` includes this file too, so it refers to core by its crate name.
 
 use jiff::Timestamp;
 
-use crate::api::record::{DnsEvent, DnsRecord, Maintenance, MaintenanceSpec, MaintenanceStatus};
+use maint_core::api::record::{DnsEvent, DnsRecord, Maintenance, MaintenanceSpec, MaintenanceStatus};
 
 /// A time of the night that all tests speak of.
 pub(super) fn at(time: &str) -> Timestamp {

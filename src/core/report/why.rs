@@ -2,9 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use super::check::FindingReport;
-use crate::api::Evidence;
+use jiff::Timestamp;
+use serde::Serialize;
+
 use crate::api::record::FindingRecord;
+use crate::api::{Evidence, Finding, GateId, Outlook, Reason, Status};
 use crate::gates::renamed;
 use crate::plan::finding_of;
 use crate::text::list;
@@ -12,14 +14,62 @@ use crate::text::list;
 /// Objects that a line of evidence spells out; the rest is counted.
 const OBJECTS_IN_A_LINE: usize = 3;
 
+/// One finding as it is shown.
+#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "camelCase")]
+pub struct FindingReport {
+    /// The gate.
+    pub id: GateId,
+    /// How it answered.
+    pub status: Status,
+    /// The one reason.
+    pub reason: Reason,
+    /// A sentence.
+    pub message: String,
+    /// What it was seen on.
+    pub evidence: Vec<Evidence>,
+    /// How many pieces of evidence were left out.
+    pub evidence_left_out: usize,
+    /// Since when it is so, where the API tells.
+    pub since: Option<Timestamp>,
+    /// Oldest observation it rests on.
+    pub observed_at: Option<Timestamp>,
+    /// What would end it, and whether waiting is enough; none for what is fine.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub outlook: Option<Outlook>,
+    /// The command that explains the reason; none for what is fine.
+    pub hint: Option<String>,
+}
+
+impl From<Finding> for FindingReport {
+    fn from(finding: Finding) -> Self {
+        // Without `..`, so that a new field cannot be forgotten.
+        let Finding { gate, status, reason, message, evidence, evidence_left_out, observed_at, since, outlook } =
+            finding;
+        let explained = matches!(status, Status::Block | Status::Unknown | Status::Warn);
+        Self {
+            id: gate,
+            status,
+            reason,
+            message,
+            evidence,
+            evidence_left_out,
+            since,
+            observed_at,
+            outlook,
+            hint: explained.then(|| format!("maint explain {reason}")),
+        }
+    }
+}
+
 /// A finding of a record as `check` reports it; none where it has a word that this version does not know.
-pub(super) fn kept(record: &FindingRecord) -> Option<FindingReport> {
+pub fn kept(record: &FindingRecord) -> Option<FindingReport> {
     finding_of(record).map(FindingReport::from)
 }
 
 /// What it was seen on, worst first, in at most so many lines and one that counts the rest. Pieces that differ only by
 /// their object are one line.
-pub(super) fn seen(evidence: &[Evidence], left_out: usize, most: usize) -> Vec<String> {
+pub fn seen(evidence: &[Evidence], left_out: usize, most: usize) -> Vec<String> {
     let groups = grouped(evidence, |one| (&one.field, &one.value, &one.wanted));
     let line = |same: &Vec<&Evidence>| {
         let Evidence { field, value, wanted, .. } = same.first()?;
@@ -33,15 +83,15 @@ pub(super) fn seen(evidence: &[Evidence], left_out: usize, most: usize) -> Vec<S
 }
 
 /// What would unblock it, whether and when it heals, and the runbook.
-pub(super) fn way_out(finding: &FindingReport) -> impl Iterator<Item = String> {
+pub fn way_out(finding: &FindingReport) -> impl Iterator<Item = String> {
     finding.outlook.iter().map(ToString::to_string).chain(finding.hint.clone())
 }
 
 /// A node and what is to be told of it.
-pub(super) type Told<'a> = (&'a str, Vec<&'a FindingReport>);
+pub type Told<'a> = (&'a str, Vec<&'a FindingReport>);
 
 /// Puts nodes together whose findings differ only by the node's own name and by their times; the worst first.
-pub(super) fn folded<'t, 'a>(nodes: &'t [Told<'a>]) -> Vec<Vec<&'t Told<'a>>> {
+pub fn folded<'t, 'a>(nodes: &'t [Told<'a>]) -> Vec<Vec<&'t Told<'a>>> {
     let mut groups = grouped(nodes, |(node, findings)| {
         let words = |one: &&FindingReport| (one.id, one.status, one.reason, renamed(&one.message, node, "\0"));
         findings.iter().map(words).collect::<Vec<_>>()

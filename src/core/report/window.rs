@@ -4,13 +4,12 @@
 //! so that nobody has to remember it.
 
 pub mod schedule;
-mod text;
 
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
 
-use super::table::length;
+use super::length;
 use crate::api::record::{
     FindingRecord, Maintenance, MaintenanceReport, MaintenanceReportStatus, MaintenanceStatus, OutboxEntry,
     ReportedRun, SkippedNode, WindowSpan,
@@ -18,8 +17,6 @@ use crate::api::record::{
 use crate::api::{GateId, MessageKind, Phase, Reason, Time, Trigger};
 use crate::config::Mode;
 use crate::text::{count, tame};
-
-pub use text::{ReportDocument, report_text};
 
 /// Runs and waiting nodes that a report names.
 const MAX_LISTED: usize = 50;

@@ -6,7 +6,7 @@ use super::{DrainPlan, PlannedPod, Verdict};
 use crate::text::count;
 
 /// Seconds as a person says them.
-pub(crate) fn length(seconds: i64) -> String {
+pub fn length(seconds: i64) -> String {
     match seconds {
         ..120 => format!("{seconds} s"),
         120..7200 => format!("{} min", (seconds + 30) / 60),

@@ -5,11 +5,11 @@ use serde_json::json;
 use super::play::{Play, spec};
 use super::world::{TARGET, later};
 use crate::api::record::{FindingRecord, Maintenance};
-use crate::api::{Moment, Time, Trigger, names};
+use crate::api::{Moment, Reason, Time, Trigger, names};
 use crate::config::Scope;
-use crate::facts::{self, Item, Observation, Source};
+use crate::facts::{self, Item, Source};
 use crate::gates::Survey;
-use crate::report::{self, CheckReport, Clock, Origin, Paint, Question, StatusInput, StatusReport};
+use crate::report::{self, FindingReport, why};
 use crate::state::since_of_wish;
 
 /// A wish for a node on hold: nothing in the cluster tells since when.
@@ -39,7 +39,7 @@ fn since_when_stays_while_other_findings_come() {
     assert_eq!(on_hold(&play).since, Some(since));
 }
 
-fn check(play: &mut Play, record: &Maintenance) -> String {
+fn check(play: &mut Play, record: &Maintenance) -> FindingReport {
     play.scene.tick();
     let (mut facts, now) = (play.scene.facts(), play.scene.now);
     let (settings, moment, trigger) = (&play.scene.settings, Moment::Start, Trigger::Manual);
@@ -48,42 +48,24 @@ fn check(play: &mut Play, record: &Maintenance) -> String {
     let mut findings = survey.answers(&mut facts, &[TARGET.to_owned()]).remove(0);
     let Item::Good(wish) = facts::Maintenance::item(&json!(record)) else { panic!("no record") };
     since_of_wish(&wish, &mut findings);
-    let question =
-        Question { scope: scope.name, strategy: scope.strategy, strategy_reason: String::new(), moment, trigger };
-    let origin = Origin { kind: "live", name: String::new(), clock: Clock::Given };
-    report::check(&CheckReport::new(now, now, origin, question, vec![(TARGET.to_owned(), findings)], &[]), Paint::PLAIN)
+    findings.into_iter().find(|finding| finding.reason == Reason::NodeOnHold).expect("on hold").into()
 }
 
 #[test]
 fn check_status_record_and_event_say_the_same() {
     let mut play = held();
     let (record, finding) = (play.scene.record.clone().expect("a record"), on_hold(&play));
-    let (facts, now) = (play.scene.facts(), play.scene.now);
-    let input = StatusInput {
-        source: "here",
-        settings: &play.scene.settings,
-        configured: false,
-        facts: &facts,
-        lease: &Observation::Absent { at: now },
-        records: &Observation::Known { value: vec![record.clone()], at: now },
-        odd_records: &[],
-    };
-    let texts = [
-        report::status(&StatusReport::new(&input, now), Paint::PLAIN),
-        report::story(&record, Paint::PLAIN, now),
-        report::events::standing(&record, &play.status(), now).remove(0).note,
-        check(&mut play, &record),
-    ];
+    let text = report::events::standing(&record, &play.status(), play.scene.now).remove(0).note;
+    // The tests of `src/cli/output/status.rs` cover how the subcommands print this finding.
+    assert_eq!(why::kept(&finding), Some(FindingReport { observed_at: None, ..check(&mut play, &record) }));
     let since = finding.since.expect("a time");
-    for text in texts {
-        let (_, rest) = text.split_once(&format!("{}, since ", finding.message)).expect(&text);
-        for words in [
-            &since.as_str()["2026-11-30T".len()..],
-            "Node worker2: metadata.annotations[maint.dev/hold] is held by ben, wanted not there, or over",
-            "needs the end of the hold (`maint release NODE`); heals by itself, the wait ends at 2026-12-01T08:00:00Z",
-            "maint explain NodeOnHold",
-        ] {
-            assert!(rest.contains(words), "no `{words}` in {text}");
-        }
+    let (_, rest) = text.split_once(&format!("{}, since ", finding.message)).expect(&text);
+    for words in [
+        &since.as_str()["2026-11-30T".len()..],
+        "Node worker2: metadata.annotations[maint.dev/hold] is held by ben, wanted not there, or over",
+        "needs the end of the hold (`maint release NODE`); heals by itself, the wait ends at 2026-12-01T08:00:00Z",
+        "maint explain NodeOnHold",
+    ] {
+        assert!(rest.contains(words), "no `{words}` in {text}");
     }
 }

@@ -1,15 +1,15 @@
 //! The answer of `maint lock show`.
 
 use jiff::Timestamp;
+use maint_core::api::{Status, names};
+use maint_core::kured::lock::{Format, MANUAL};
+use maint_core::kured::{Holder, Place, Seen};
+use maint_core::text::tame;
 use serde::Serialize;
 
 use super::check::Origin;
 use super::paint::Paint;
 use super::text::{push, since};
-use crate::api::{Status, names};
-use crate::kured::lock::{Format, MANUAL};
-use crate::kured::{Holder, Place, Seen};
-use crate::text::tame;
 
 /// All locks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

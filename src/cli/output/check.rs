@@ -1,12 +1,12 @@
 //! The answer of `maint check`.
 
 use jiff::Timestamp;
-use serde::Serialize;
-
-use crate::api::{
+use maint_core::api::{
     Evidence, Finding, GateId, Moment, Outlook, Reason, SourceId, Status, Strategy, Trigger, Verdict, names,
 };
-use crate::gates::GATES;
+use maint_core::gates::GATES;
+use maint_core::report::FindingReport;
+use serde::Serialize;
 
 /// What was asked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -36,7 +36,7 @@ pub struct Origin {
     pub clock: Clock,
 }
 
-crate::api::names! {
+maint_core::api::names! {
     /// Where `now` comes from.
     Clock, "clock", {
         /// This machine's clock.
@@ -97,33 +97,6 @@ pub struct NodeReport {
     pub findings: Vec<FindingReport>,
 }
 
-/// One finding as it is shown.
-#[derive(Debug, Clone, PartialEq, Eq, Serialize)]
-#[serde(rename_all = "camelCase")]
-pub struct FindingReport {
-    /// The gate.
-    pub id: GateId,
-    /// How it answered.
-    pub status: Status,
-    /// The one reason.
-    pub reason: Reason,
-    /// A sentence.
-    pub message: String,
-    /// What it was seen on.
-    pub evidence: Vec<Evidence>,
-    /// How many pieces of evidence were left out.
-    pub evidence_left_out: usize,
-    /// Since when it is so, where the API tells.
-    pub since: Option<Timestamp>,
-    /// Oldest observation it rests on.
-    pub observed_at: Option<Timestamp>,
-    /// What would end it, and whether waiting is enough; none for what is fine.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub outlook: Option<Outlook>,
-    /// The command that explains the reason; none for what is fine.
-    pub hint: Option<String>,
-}
-
 /// One source that this input could not answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
@@ -134,27 +107,6 @@ pub struct NotAsked {
     pub what: &'static str,
     /// The gates that read it.
     pub gates: Vec<GateId>,
-}
-
-impl From<Finding> for FindingReport {
-    fn from(finding: Finding) -> Self {
-        // Without `..`, so that a new field cannot be forgotten.
-        let Finding { gate, status, reason, message, evidence, evidence_left_out, observed_at, since, outlook } =
-            finding;
-        let explained = matches!(status, Status::Block | Status::Unknown | Status::Warn);
-        Self {
-            id: gate,
-            status,
-            reason,
-            message,
-            evidence,
-            evidence_left_out,
-            since,
-            observed_at,
-            outlook,
-            hint: explained.then(|| format!("maint explain {reason}")),
-        }
-    }
 }
 
 impl CheckReport {

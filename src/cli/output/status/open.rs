@@ -1,12 +1,12 @@
 //! Post-checks and sweeps that are not clear.
 
 use jiff::Timestamp;
+use maint_core::api::Status;
+use maint_core::facts::{Item, Listed, MaintenanceReport};
 use serde::Serialize;
 
 use super::super::since;
 use super::why_unread;
-use crate::api::Status;
-use crate::facts::{Item, Listed, MaintenanceReport};
 
 /// One of them.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]

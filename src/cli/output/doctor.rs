@@ -1,14 +1,14 @@
 //! The answer of `maint doctor`.
 
 use jiff::Timestamp;
+use maint_core::api::{Evidence, Reason, Status, Verdict, names};
+use maint_core::doctor::{Answer, Family, FamilyId};
+use maint_core::text::tame;
 use serde::Serialize;
 
 use super::check::Origin;
 use super::paint::Paint;
 use super::text::push;
-use crate::api::{Evidence, Reason, Status, Verdict, names};
-use crate::doctor::{Answer, Family, FamilyId};
-use crate::text::tame;
 
 /// Pieces of evidence that text shows an answer; all of them are in the JSON.
 const EVIDENCE_LINES: usize = 5;
@@ -175,9 +175,10 @@ fn one(text: &mut String, finding: &FindingReport, paint: Paint) {
 
 #[cfg(test)]
 mod tests {
+    use maint_core::doctor::FAMILIES;
+
     use super::super::check::Clock;
     use super::*;
-    use crate::doctor::FAMILIES;
 
     fn answer(status: Status) -> Answer {
         Answer { status, reason: None, message: "m".into(), evidence: vec![], remedy: vec![] }

@@ -3,12 +3,13 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use maint_core::api::record::Maintenance;
+use maint_core::api::{Lenient, Phase, Time, names};
+use maint_core::report::length;
+use maint_core::text::tame;
 use serde::Serialize;
 
-use super::table::{length, table};
-use crate::api::record::Maintenance;
-use crate::api::{Lenient, Phase, Time, names};
-use crate::text::tame;
+use super::table::table;
 
 /// The answer of `maint history`: additive within `maint.dev/v1`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -126,7 +127,7 @@ pub fn history(report: &History) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::testing::{at, record};
+    use crate::cli::output::testing::{at, record};
 
     fn named(name: &str, node: &str, phase: &str, time: &str) -> Maintenance {
         let mut run = record(phase, |status| status.message = "m".into());

@@ -4,13 +4,14 @@ use std::fmt::Write as _;
 
 use jiff::civil::Date;
 use jiff::{SignedDuration, Timestamp};
+use maint_core::api::{Status, names};
+use maint_core::config::{Mode, Settings, Zone};
+use maint_core::report::length;
+use maint_core::windows::{self, Opening, WindowState, local, local_time, next_openings, told, universal};
 use serde::Serialize;
 
-use super::table::{length, table};
+use super::table::table;
 use super::{Clock, Paint};
-use crate::api::{Status, names};
-use crate::config::{Mode, Settings, Zone};
-use crate::windows::{self, Opening, WindowState, local, local_time, next_openings, told, universal};
 
 /// Openings that are told.
 const NEXT: u8 = 5;
@@ -209,7 +210,7 @@ pub fn windows(report: &WindowsReport, paint: Paint) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::testing::at;
+    use crate::cli::output::testing::at;
 
     fn report(text: &str, time: &str) -> WindowsReport {
         WindowsReport::new(&Settings::parse(text, "f").expect("settings"), at(time), Clock::Given)

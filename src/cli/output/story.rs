@@ -3,16 +3,19 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::core::ObjectMeta;
+use maint_core::api::record::{FindingRecord, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
+use maint_core::api::{Action, Outcome, Phase, Reason, Status, Time, names};
+use maint_core::report::length;
+use maint_core::report::waits_for_done;
+use maint_core::report::why;
+use maint_core::text::tame;
 use serde::Serialize;
 
+use super::kured;
 use super::paint::Paint;
-use super::table::{length, table};
+use super::table::table;
 use super::text::since;
-use super::{kured, why};
-use crate::api::record::{FindingRecord, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
-use crate::api::{Action, Outcome, Phase, Reason, Status, Time, names};
-use crate::text::tame;
 
 /// A whole record as one document for programs: `kind: MaintenanceResult`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -162,7 +165,7 @@ fn needs_of(record: &Maintenance, status: &MaintenanceStatus) -> Vec<(String, &'
             if status.matrix.as_ref().is_some_and(|matrix| !matrix.broken.is_empty()) {
                 wanted.push(("maint matrix".to_owned(), "ask every path again"));
             }
-            let retries = crate::plan::can_retry(record);
+            let retries = maint_core::plan::can_retry(record);
             wanted.push((
                 format!("maint resume {name}"),
                 if retries { "retry the action" } else { "verify again now, go on when green" },
@@ -180,15 +183,6 @@ fn needs_of(record: &Maintenance, status: &MaintenanceStatus) -> Vec<(String, &'
         _ => {}
     }
     wanted
-}
-
-/// Somebody was told to act and has not said that it is done.
-pub(super) fn waits_for_done(record: &Maintenance) -> bool {
-    let spec = &record.spec;
-    record.phase() == Phase::Returning
-        && spec.action == Action::External
-        && !spec.command_waits
-        && spec.action_done.is_none()
 }
 
 /// The runbook of what it ended or waits for.
@@ -342,11 +336,12 @@ pub(super) fn messages(text: &mut String, outbox: &[OutboxEntry]) {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::api::record::{
+    use maint_core::api::record::{
         DrainRecord, EvidenceRecord, MatrixRecord, NodeRecord, PendingDelivery, TimelineEntry, Word,
     };
-    use crate::report::testing::{at, record};
+
+    use super::*;
+    use crate::cli::output::testing::{at, record};
 
     #[test]
     fn the_verdict_of_each_kind_of_end() {
@@ -462,7 +457,7 @@ mod tests {
             }];
             status.drain = Some(DrainRecord { planned: 12, evicted: 12, ..DrainRecord::default() });
             status.matrix = Some(MatrixRecord { before: "9/9".into(), after: "8/9".into(), broken: vec!["a".into()] });
-            status.dns = Some(crate::report::testing::dns_outage());
+            status.dns = Some(crate::cli::output::testing::dns_outage());
             status.warnings = vec!["odd".into()];
             status.outbox = vec![OutboxEntry {
                 kind: "held".into(),

@@ -3,9 +3,10 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
+use maint_core::api::Reason;
+use maint_core::matrix::{ApiServer, Cell, CellVerdict, Probe, Readiness};
+
 use super::{CellCounts, MatrixReport, MatrixVerdict, PAIR_LINES};
-use crate::api::Reason;
-use crate::matrix::{ApiServer, Cell, CellVerdict, Probe, Readiness};
 
 /// How the text is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]

@@ -1,15 +1,15 @@
 //! The service's post-check or sweep on a terminal: the verdict, what was found, who was told.
 
 use jiff::Timestamp;
+use maint_core::api::record::{FindingRecord, MaintenanceReport};
+use maint_core::api::{Evidence, Reason, ReportKind, Status, Time, Verdict};
+use maint_core::monitor::{acceptance, verdict_of};
+use maint_core::text::tame;
 
 use super::paint::Paint;
 use super::post_check::push_lines;
 use super::text::{push, since};
 use super::{LineReport, story};
-use crate::api::record::{FindingRecord, MaintenanceReport};
-use crate::api::{Evidence, Reason, ReportKind, Status, Time, Verdict};
-use crate::monitor::{acceptance, verdict_of};
-use crate::text::tame;
 
 pub(super) fn text(report: &MaintenanceReport, paint: Paint, now: Timestamp) -> String {
     let name = report.metadata.name.as_deref().unwrap_or_default();

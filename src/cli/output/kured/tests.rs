@@ -1,10 +1,12 @@
 //! What is told of kured at each step of a run by it.
 
+use maint_core::api::Time;
+use maint_core::api::record::{Closing, FindingRecord, Intent, Sentinel};
+use maint_core::report::Follow;
+
 use super::*;
-use crate::api::Time;
-use crate::api::record::{Closing, FindingRecord, Intent, Sentinel};
-use crate::report::testing::{at, record};
-use crate::report::{Follow, Paint, story};
+use crate::cli::output::testing::{at, record};
+use crate::cli::output::{Paint, story};
 
 fn text(time: &str) -> Time {
     format!("2026-11-30T{time}Z").as_str().into()

@@ -8,18 +8,17 @@ mod text;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use maint_core::api::names;
+use maint_core::facts::{Listed, Node, Observation, TriState};
+use maint_core::matrix::diagnosis::{Context, Diagnosis, Problem, Seen, Shape, diagnose};
+use maint_core::matrix::history::courses;
+use maint_core::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness, caveats};
+use maint_core::state::GreenMatrix;
 use serde::Serialize;
-
-use crate::api::names;
-use crate::facts::{Listed, Node, Observation, TriState};
-use crate::matrix::diagnosis::{Context, Diagnosis, Problem, Seen, Shape, diagnose};
-use crate::matrix::history::courses;
-use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness, caveats};
-use crate::state::GreenMatrix;
 
 pub use text::{Style, text};
 
-crate::api::names! {
+maint_core::api::names! {
     /// What the matrix says as a whole.
     MatrixVerdict, "matrix verdict", {
         /// Every pair that was asked is whole, and every expected API server ready.

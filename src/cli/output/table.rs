@@ -1,4 +1,4 @@
-//! Columns of text, and lengths of time.
+//! Aligned columns of text.
 
 /// Rows as aligned columns, two spaces between them and before the first; the last column is not padded.
 #[must_use]
@@ -21,15 +21,6 @@ pub(super) fn table(rows: &[Vec<String>]) -> String {
     text
 }
 
-/// `00:07:12`, or `2d 00:07:12`; what is negative is told as zero.
-#[must_use]
-pub fn length(seconds: i64) -> String {
-    let seconds = seconds.max(0);
-    let (days, rest) = (seconds / 86_400, seconds % 86_400);
-    let time = format!("{:02}:{:02}:{:02}", rest / 3_600, rest % 3_600 / 60, rest % 60);
-    if days > 0 { format!("{days}d {time}") } else { time }
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -39,18 +30,5 @@ mod tests {
         let rows = [["NAME", "READY"], ["é", "yes"]].map(|row| row.map(str::to_owned).to_vec());
         assert_eq!(table(&rows), "  NAME  READY\n  é     yes\n");
         assert_eq!(table(&[]), "");
-    }
-
-    #[test]
-    fn lengths() {
-        let rows = [
-            ("negative", -5, "00:00:00"),
-            ("seconds", 59, "00:00:59"),
-            ("a day less a second", 86_399, "23:59:59"),
-            ("a day", 86_400, "1d 00:00:00"),
-        ];
-        for (row, seconds, wanted) in rows {
-            assert_eq!(length(seconds), wanted, "{row}");
-        }
     }
 }

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
+use maint_core::api::record::Maintenance;
+use maint_core::api::{Phase, Status, Trigger};
+use maint_core::config::Mode;
+use maint_core::facts::{Item, Observation};
+use maint_core::kured::{Places, look, places};
 
 use super::super::lock::LockEntryReport;
 use super::super::{Clock, WindowsReport, since};
 use super::StatusInput;
-use crate::api::record::Maintenance;
-use crate::api::{Phase, Status, Trigger};
-use crate::config::Mode;
-use crate::facts::{Item, Observation};
-use crate::kured::{Places, look, places};
 
 /// The locks of kured; what could not be read is told.
 pub(super) fn locks(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<String>) -> Vec<LockEntryReport> {

@@ -2,14 +2,16 @@
 
 use std::fmt::Write as _;
 
+use maint_core::api::Status;
+use maint_core::drain::length as in_words;
+use maint_core::preview::{BY_THE_CLOCK, Begin, Drain};
+use maint_core::report::length;
+use maint_core::text::tame;
+
 use super::super::paint::Paint;
-use super::super::table::{length, table};
+use super::super::table::table;
 use super::super::text::{push, push_finding, push_not_asked, since};
 use super::{PlanHead, PlanOrderReport, PlanReport};
-use crate::api::Status;
-use crate::drain::length as in_words;
-use crate::preview::{BY_THE_CLOCK, Begin, Drain};
-use crate::text::tame;
 
 /// The last line of both.
 const NOTHING_CHANGED: &str = "Nothing was changed.";
@@ -191,7 +193,7 @@ fn gates(text: &mut String, report: &PlanReport, paint: Paint) {
 }
 
 fn steps(report: &PlanReport) -> Vec<Vec<String>> {
-    let row = |(step, number): (&crate::preview::Step, usize)| {
+    let row = |(step, number): (&maint_core::preview::Step, usize)| {
         let limit =
             step.limit_seconds.map_or_else(|| "-".to_owned(), |seconds| format!("at most {}", in_words(seconds)));
         let then = step.late.map_or_else(String::new, |then| format!("; {then}"));

@@ -6,19 +6,20 @@ mod open;
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use maint_core::api::record::Maintenance;
+use maint_core::api::{Document, Halt, Hold, Lenient, Phase, Proven, Status, Time, is_over, names};
+use maint_core::config::Settings;
+use maint_core::facts::{Facts, Item, Lease, Listed, Node, Observation};
+use maint_core::report::FindingReport;
+use maint_core::report::why::{self, Told};
+use maint_core::text::tame;
 use serde::Serialize;
 
+use super::WindowsReport;
 use super::lock::LockEntryReport;
 use super::paint::Paint;
 use super::table::table;
 use super::text::{push_folded, since};
-use super::why::{self, Told};
-use super::{FindingReport, WindowsReport};
-use crate::api::record::Maintenance;
-use crate::api::{Document, Halt, Hold, Lenient, Phase, Proven, Status, Time, is_over, names};
-use crate::config::Settings;
-use crate::facts::{Facts, Item, Lease, Listed, Node, Observation};
-use crate::text::tame;
 
 /// What the screen is made of.
 #[derive(Debug, Clone, Copy)]
@@ -39,7 +40,7 @@ pub struct StatusInput<'a> {
     pub odd_records: &'a [String],
 }
 
-crate::api::names! {
+maint_core::api::names! {
     /// The screen in one word.
     StatusVerdict, "verdict", {
         /// All was read, and nothing is held.

@@ -1,7 +1,7 @@
 //! DNS over a run, as lines of its story and of a window's report.
 
-use crate::api::record::{DnsEvent, DnsRecord};
-use crate::text::tame;
+use maint_core::api::record::{DnsEvent, DnsRecord};
+use maint_core::text::tame;
 
 /// All figures in one line.
 pub(super) fn figures(dns: &DnsRecord) -> String {

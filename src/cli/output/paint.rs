@@ -1,6 +1,6 @@
 //! Marks and colours. A mark is always there, so that colour alone never tells anything.
 
-use crate::api::Status;
+use maint_core::api::Status;
 
 /// Which marks a terminal can show.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

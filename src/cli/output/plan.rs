@@ -3,13 +3,14 @@
 mod text;
 
 use jiff::Timestamp;
+use maint_core::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, names};
+use maint_core::drain::{self};
+use maint_core::preview::{Acts, Begins, Candidate, Candidates, Drain, InFlight, Preview, Step};
+use maint_core::report::FindingReport;
+use maint_core::text::count;
 use serde::Serialize;
 
-use super::check::{FindingReport, NotAsked, Origin};
-use crate::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, names};
-use crate::drain::{self};
-use crate::preview::{Acts, Begins, Candidate, Candidates, Drain, InFlight, Preview, Step};
-use crate::text::count;
+use super::check::{NotAsked, Origin};
 
 pub use text::{order, plan};
 

@@ -3,17 +3,18 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
-use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
+use kube::core::ObjectMeta;
+use maint_core::api::record::{MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus};
+use maint_core::api::{Status, names};
+use maint_core::report::WindowVerdict;
+use maint_core::report::length;
+use maint_core::text::tame;
 use serde::Serialize;
 
-use super::super::paint::Paint;
-use super::super::table::{length, table};
-use super::super::text::since;
-use super::super::{dns, story};
-use super::WindowVerdict;
-use crate::api::record::{MaintenanceReport, MaintenanceReportSpec, MaintenanceReportStatus};
-use crate::api::{Status, names};
-use crate::text::tame;
+use super::paint::Paint;
+use super::table::table;
+use super::text::since;
+use super::{dns, story};
 
 /// A report as one document for programs: `kind: MaintenanceReport`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -63,8 +64,8 @@ fn worth(verdict: &str) -> Status {
 /// The report as text.
 #[must_use]
 pub fn report_text(report: &MaintenanceReport, paint: Paint, now: Timestamp) -> String {
-    if crate::monitor::is_ours(report) {
-        return super::super::monitor::text(report, paint, now);
+    if maint_core::monitor::is_ours(report) {
+        return super::monitor::text(report, paint, now);
     }
     let name = report.metadata.name.as_deref().unwrap_or_default();
     let Some(status) = report.status.as_ref().filter(|status| !status.verdict.is_empty()) else {
@@ -133,9 +134,10 @@ fn section(text: &mut String, title: &str, head: &[&str], rows: Vec<Vec<String>>
 
 #[cfg(test)]
 mod tests {
+    use maint_core::api::record::{ReportedRun, SkippedNode, WindowSpan};
+
     use super::*;
-    use crate::api::record::{ReportedRun, SkippedNode, WindowSpan};
-    use crate::report::testing::at;
+    use crate::cli::output::testing::at;
 
     fn report() -> MaintenanceReport {
         let window = WindowSpan {
@@ -157,7 +159,7 @@ mod tests {
                 outcome: "KubeletUnreachable".into(),
                 message: "worker1 -> worker2 is broken\u{1b}[31m".into(),
                 seconds: 900,
-                dns: Some(crate::report::testing::dns_outage()),
+                dns: Some(crate::cli::output::testing::dns_outage()),
             }],
             skipped: vec![SkippedNode {
                 record: "worker3-1".into(),
@@ -185,6 +187,16 @@ mod tests {
         }
         assert!(text.contains("worker2  NO DNS for 4 s (unknown for 6 s), 2 changes"), "{text}");
         assert!(!text.contains('\u{1b}'));
+    }
+
+    #[test]
+    fn a_blocked_post_check_shows_how_to_accept_it() {
+        let mut report = report();
+        report.spec.kind = maint_core::api::ReportKind::PostCheck.as_str().into();
+        let (verdict, message) = ("blocked".into(), "post-check (worker2 booted)".into());
+        report.status = Some(MaintenanceReportStatus { verdict, message, ..MaintenanceReportStatus::default() });
+        let text = report_text(&report, Paint::PLAIN, at("06:00:00"));
+        assert!(text.starts_with("BLOCKED post-check (worker2 booted") && text.contains("--accept WHY"), "{text}");
     }
 
     #[test]

@@ -1,10 +1,14 @@
 //! Tables of the screen.
 
+use maint_core::api::{Evidence, Finding, GateId, Heals, Moment, Outlook, Reason, Strategy, Trigger};
+use maint_core::facts::{ConfigMap, DaemonSet, FailureKind, Source};
+use maint_core::plan::record_of;
+use maint_core::report::events;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::facts::{ConfigMap, DaemonSet, FailureKind, Source};
-use crate::report::testing::{at, record};
+use crate::cli::output::testing::{at, record};
+use crate::cli::output::{CheckReport, Clock, Origin, Question, check, story};
 
 /// A node with this spec and these annotations; the manager owns `spec.unschedulable`.
 #[allow(clippy::needless_pass_by_value, reason = "a table of tests reads better without references")]
@@ -49,7 +53,7 @@ struct World {
     nodes: Listed<Node>,
     config_maps: Listed<ConfigMap>,
     daemon_sets: Listed<DaemonSet>,
-    maintenances: Listed<crate::facts::Maintenance>,
+    maintenances: Listed<maint_core::facts::Maintenance>,
     settings: Option<&'static str>,
     lease: Observation<Lease>,
     records: Observation<Vec<Maintenance>>,
@@ -289,7 +293,7 @@ fn the_screen_tells_who_holds_kureds_lock() {
             Some("× kured's lock: STUCK on DaemonSet kube-system/kured: kured cannot read it: no node gets the lock"),
         ),
     ];
-    let lean = crate::facts::Maintenance::item(&json!({
+    let lean = maint_core::facts::Maintenance::item(&json!({
         "metadata": {"name": "worker2-x7k2m", "uid": "u-1"}, "spec": {"nodeName": "worker2"}, "status": {"phase": "Draining"},
     }));
     for (row, daemon_sets, wanted) in rows {
@@ -354,5 +358,42 @@ fn wishes_are_shown_in_their_line() {
     let shown = status(&report, Paint::PLAIN);
     for wanted in ["Pending, 1 of 2 in line", "Pending, 2 of 2 in line", "Pending, passed over"] {
         assert!(shown.contains(wanted), "{wanted}: {shown}");
+    }
+}
+
+#[test]
+fn check_status_and_show_print_a_finding_like_its_event() {
+    let (object, field) = ("Node worker2", "metadata.annotations[maint.dev/hold]");
+    let finding = Finding {
+        gate: GateId::Control,
+        status: Status::Block,
+        reason: Reason::NodeOnHold,
+        message: "worker2 is on hold".into(),
+        evidence: vec![Evidence::new(object, field, "set", "absent")],
+        evidence_left_out: 0,
+        outlook: Some(Outlook { needs: "a release".into(), heals: Heals::Yes, wait_ends: Some(at("08:00:00")) }),
+        observed_at: None,
+        since: Some(at("01:10:00")),
+    };
+    let now = at("01:30:00");
+    let run = record("Pending", |status| {
+        status.findings = vec![record_of(&finding)];
+        status.blocked_since = finding.since.map(Time::from);
+    });
+    let (scope, strategy, moment, trigger) = ("reboot".to_owned(), Strategy::Drain, Moment::Start, Trigger::Manual);
+    let question = Question { scope, strategy, strategy_reason: String::new(), moment, trigger };
+    let origin = Origin { kind: "live", name: String::new(), clock: Clock::Given };
+    let checked =
+        CheckReport::new(now, now, origin, question, vec![("worker2".to_owned(), vec![finding.clone()])], &[]);
+    let mut details = why::seen(&finding.evidence, 0, 1);
+    details.extend(why::way_out(&finding.into()).chain(["01:10:00Z".to_owned()]));
+    for text in [
+        status(&World { records: known(vec![run.clone()]), ..World::healthy() }.report(), Paint::PLAIN),
+        story(&run, Paint::PLAIN, now),
+        check(&checked, Paint::PLAIN),
+        events::standing(&run, run.status.as_ref().unwrap(), now).remove(0).note,
+    ] {
+        let (_, rest) = text.split_once("worker2 is on hold, since ").expect(&text);
+        assert!(details.iter().all(|detail| rest.contains(detail)), "{details:?} in {text}");
     }
 }

@@ -6,15 +6,15 @@
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use maint_core::api::{Evidence, Moment, Reason, Status, Verdict, names};
+use maint_core::post_check::{Line, PostCheck, ids};
+use maint_core::report::length;
+use maint_core::text::tame;
 use serde::Serialize;
 
 use super::check::{NotAsked, Origin};
 use super::paint::Paint;
-use super::table::length;
 use super::text::{push, push_not_asked, since};
-use crate::api::{Evidence, Moment, Reason, Status, Verdict, names};
-use crate::post_check::{Line, PostCheck, ids};
-use crate::text::tame;
 
 /// Pieces of evidence that text shows a line; all of them are in the JSON.
 const EVIDENCE_LINES: usize = 5;

@@ -1,8 +1,9 @@
 //! The text and the verdict of `maint matrix`.
 
+use maint_core::api::Reason;
+use maint_core::facts::FailureKind;
+
 use super::*;
-use crate::api::Reason;
-use crate::facts::FailureKind;
 
 fn at() -> Timestamp {
     "2026-03-01T02:00:00Z".parse().expect("a time")

@@ -6,12 +6,13 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
+use maint_core::api::{GateId, Status, Verdict};
+use maint_core::report::FindingReport;
+use maint_core::report::why::{self, Told};
+use maint_core::text::{list, tame};
 
-use super::check::{CheckReport, FindingReport, NodeReport, NotAsked};
+use super::check::{CheckReport, NodeReport, NotAsked};
 use super::paint::Paint;
-use super::why::{self, Told};
-use crate::api::{GateId, Status, Verdict};
-use crate::text::{list, tame};
 
 /// Names that a summary line spells out; the rest is counted.
 const NAMES_IN_A_LINE: usize = 5;
@@ -260,10 +261,11 @@ pub(super) fn push(text: &mut String, line: &str) {
 
 #[cfg(test)]
 mod tests {
+    use maint_core::api::{Evidence, Finding, Moment, Reason, Strategy, Trigger};
+
     use super::super::{Clock, Origin, Paint, Question};
     use super::*;
-    use crate::api::{Evidence, Finding, Moment, Reason, Strategy, Trigger};
-    use crate::report::Glyphs;
+    use crate::cli::output::Glyphs;
 
     fn now() -> Timestamp {
         "2026-11-30T01:30:57Z".parse().expect("a time")
