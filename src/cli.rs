@@ -1,44 +1,24 @@
 //! The command line: parse, run a verb, answer with an exit code. Data goes to stdout, talk to stderr.
 
 mod ask;
-mod canary;
-mod check;
 mod claim;
 mod cluster;
-mod config;
-mod crds;
-mod demo;
-mod doctor;
+mod commands;
 mod dump;
 mod exit;
 mod explain;
 mod follow;
-mod halt;
-mod history;
-mod hold;
 mod input;
 mod interrupt;
 mod live;
-mod lock;
 mod logging;
-mod matrix;
 mod output;
-mod plan;
-mod post_check;
-mod reboot;
-mod report;
-mod run;
-mod serve;
-mod show;
 mod sim;
-mod status;
 mod terminal;
 #[cfg(test)]
 mod tests;
 mod time;
 mod who_acts;
-mod windows;
-mod words;
 
 use std::path::PathBuf;
 
@@ -47,6 +27,10 @@ use maint_core::config::Settings;
 use maint_engine::client::AccessOptions;
 use maint_engine::probe::ProbeIdentity;
 
+use commands::{
+    canary, check, config, crds, demo, doctor, halt, history, hold, lock, matrix, plan, post_check, reboot, report,
+    run, serve, show, status, windows, words,
+};
 pub use exit::{Exit, Failure};
 
 /// Makes unattended node reboots of a Kubernetes cluster safe: asks named gates, waits, proves the return.

@@ -1,9 +1,7 @@
 //! The answer of `maint check`.
 
 use jiff::Timestamp;
-use maint_core::api::{
-    Evidence, Finding, GateId, Moment, Outlook, Reason, SourceId, Status, Strategy, Trigger, Verdict, names,
-};
+use maint_core::api::{Finding, GateId, Moment, SourceId, Strategy, Trigger, Verdict, names};
 use maint_core::gates::GATES;
 use maint_core::report::FindingReport;
 use serde::Serialize;

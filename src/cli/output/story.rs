@@ -5,7 +5,7 @@ use std::fmt::Write as _;
 use jiff::Timestamp;
 use kube::core::ObjectMeta;
 use maint_core::api::record::{FindingRecord, Maintenance, MaintenanceSpec, MaintenanceStatus, OutboxEntry};
-use maint_core::api::{Action, Outcome, Phase, Reason, Status, Time, names};
+use maint_core::api::{Outcome, Phase, Reason, Status, Time, names};
 use maint_core::report::length;
 use maint_core::report::waits_for_done;
 use maint_core::report::why;

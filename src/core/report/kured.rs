@@ -4,7 +4,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::length;
 use crate::api::record::{KuredRecord, Maintenance, MaintenanceStatus};
-use crate::api::{Action, Phase, Status, Time};
+use crate::api::{Action, Phase, Status};
 use crate::text::tame;
 
 /// What a run waits for from kured.

@@ -3,10 +3,10 @@
 use clap::Args;
 use maint_core::doctor::{self, Input as Question};
 
-use super::cluster::Session;
-use super::input::{Input, machine_clock};
-use super::{Common, Exit, Output, terminal};
+use crate::cli::cluster::Session;
+use crate::cli::input::{Input, machine_clock};
 use crate::cli::output::{self, DoctorReport};
+use crate::cli::{Common, Exit, Output, terminal};
 
 /// Shown below `maint doctor --help`.
 pub const HELP: &str = "\

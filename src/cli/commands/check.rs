@@ -9,9 +9,9 @@ use maint_core::facts::{Facts, Item, Observation};
 use maint_core::gates::{Survey, sources_of};
 use maint_core::state::{Since, since_of_wish};
 
-use super::input::{Gathered, Input, machine_clock};
-use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::input::{Gathered, Input, machine_clock};
 use crate::cli::output::{self, CheckReport, Question};
+use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `check`.
 #[derive(Debug, Args)]
@@ -74,7 +74,7 @@ impl Check {
 }
 
 /// The nodes to judge. A node that cannot be decoded is one of them: its gates say what is wrong with it.
-pub(super) fn targets(facts: &Facts, node: Option<&str>) -> anyhow::Result<Vec<String>> {
+pub fn targets(facts: &Facts, node: Option<&str>) -> anyhow::Result<Vec<String>> {
     let known = match (&facts.nodes, node) {
         (Observation::Known { value, .. }, _) => value.iter().filter_map(node_name).collect::<Vec<_>>(),
         // Without a list nobody can say that there is no such node: the gates answer, unknown as they are.
@@ -103,7 +103,7 @@ fn node_name(item: &Item<maint_core::facts::Node>) -> Option<String> {
 }
 
 /// What this input cannot answer.
-pub(super) fn not_asked(facts: &Facts) -> Vec<SourceId> {
+pub fn not_asked(facts: &Facts) -> Vec<SourceId> {
     let mut sources = Vec::new();
     if matches!(facts.api_servers, Observation::NotAsked) {
         sources.push(SourceId::ApiServers);

@@ -12,11 +12,11 @@ use maint_core::state::{self, GreenMatrix};
 use maint_engine::ports::Wanted;
 
 use super::check::targets;
-use super::interrupt::Interrupts;
-use super::live::Live;
-use super::{Common, Exit, Output, terminal, time};
+use crate::cli::interrupt::Interrupts;
+use crate::cli::live::Live;
 use crate::cli::output::Glyphs;
 use crate::cli::output::matrix::{MatrixReport, MatrixVerdict, Past, Style, Sweeps, changes, text};
+use crate::cli::{Common, Exit, Output, terminal, time};
 
 /// Shown below `maint matrix --help`.
 pub const HELP: &str = "\

@@ -3,8 +3,8 @@
 use clap::Args;
 use maint_core::jiff::Timestamp;
 
-use super::{Common, Exit, Output, terminal, time};
 use crate::cli::output::{self, Clock, WindowsReport};
+use crate::cli::{Common, Exit, Output, terminal, time};
 
 /// Arguments of `windows`.
 #[derive(Debug, Args)]

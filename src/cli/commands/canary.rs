@@ -13,7 +13,7 @@ use maint_engine::canary;
 use maint_engine::runtime::Clock;
 use serde_json::json;
 
-use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 const RESOLV_CONF: &str = "/etc/resolv.conf";
 

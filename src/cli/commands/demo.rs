@@ -19,8 +19,8 @@ use maint_sim::demo::pace::Pace;
 use maint_sim::demo::{self, Demo as Night, Outcome, STORIES, Story};
 use serde_json::json;
 
-use super::interrupt::Interrupts;
-use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::interrupt::Interrupts;
+use crate::cli::{Common, Exit, Failure, Output, terminal};
 use files::Files;
 use screen::Screen;
 

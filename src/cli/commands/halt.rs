@@ -9,9 +9,9 @@ use maint_core::facts::Observation;
 use maint_core::jiff::Timestamp;
 use serde_json::json;
 
-use super::cluster::{Right, Session, Who, explain, is_before_commit, name_and_phase};
-use super::time::Until;
-use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::cluster::{Right, Session, Who, explain, is_before_commit, name_and_phase};
+use crate::cli::time::Until;
+use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `halt`.
 #[derive(Debug, Args)]

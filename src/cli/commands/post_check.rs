@@ -16,11 +16,11 @@ use maint_engine::observe::LiveObserver;
 use maint_engine::ports::Wanted;
 use maint_engine::runtime::{Clock, Instant};
 
-use super::input::{Input, machine_clock};
-use super::interrupt::Interrupts;
-use super::live::{CannotAsk, patiently};
-use super::{Common, Exit, Failure, Format, terminal, time};
+use crate::cli::input::{Input, machine_clock};
+use crate::cli::interrupt::Interrupts;
+use crate::cli::live::{CannotAsk, patiently};
 use crate::cli::output::{self, Clock as ClockOrigin, Origin, PostCheckReport, Waited};
+use crate::cli::{Common, Exit, Failure, Format, terminal, time};
 
 /// Shown below `maint post-check --help`.
 pub const HELP: &str = "\

@@ -9,9 +9,9 @@ use maint_core::facts::Node;
 use maint_engine::execute::WriteError;
 use serde_json::json;
 
-use super::cluster::{Right, Session, Who, explain, is_before_commit, name_and_phase, not_now};
-use super::time::Until;
-use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::cluster::{Right, Session, Who, explain, is_before_commit, name_and_phase, not_now};
+use crate::cli::time::Until;
+use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `hold`.
 #[derive(Debug, Args)]

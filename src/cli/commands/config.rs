@@ -8,7 +8,7 @@ use maint_core::api::names;
 use maint_core::config::Settings;
 use serde_json::json;
 
-use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Verbs of `config`.
 #[derive(Debug, Subcommand)]

@@ -7,7 +7,7 @@ use maint_engine::client::install_crypto_provider;
 use maint_engine::runtime::Env;
 use maint_engine::serve::{LiveOptions, ReplicaEnd, serve};
 
-use super::{Common, Exit};
+use crate::cli::{Common, Exit};
 
 /// Arguments of `serve`.
 #[derive(Debug, Args)]

@@ -3,7 +3,7 @@
 use maint_core::api;
 use serde_json::json;
 
-use super::{Common, Exit, Output, terminal};
+use crate::cli::{Common, Exit, Output, terminal};
 
 /// Prints them: two YAML documents, or one List as JSON.
 ///

@@ -6,9 +6,9 @@ use maint_core::api::{Acceptance, ReportKind, Time, Verdict};
 use maint_core::monitor::{acceptance, is_ours, verdict_of};
 use maint_core::report::WindowVerdict;
 
-use super::cluster::{Right, Session, Who, explain, not_now, tell_left_out};
-use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::cluster::{Right, Session, Who, explain, not_now, tell_left_out};
 use crate::cli::output::{ReportDocument, report_text};
+use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Names that an error spells out.
 const NAMES_IN_AN_ERROR: usize = 10;

@@ -2,9 +2,9 @@
 
 use clap::Args;
 
-use super::cluster::Session;
-use super::{Common, Exit, Output, terminal};
+use crate::cli::cluster::Session;
 use crate::cli::output::{RunDocument, story};
+use crate::cli::{Common, Exit, Output, terminal};
 
 /// Arguments of `show`.
 #[derive(Debug, Args)]

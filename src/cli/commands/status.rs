@@ -6,9 +6,9 @@ use maint_core::facts::{self, FailureKind, Item, Listed, Observation};
 use maint_engine::drive::Records as _;
 use maint_engine::execute::WriteError;
 
-use super::cluster::{Right, Session, explain};
-use super::{Common, Exit, Output, terminal};
+use crate::cli::cluster::{Right, Session, explain};
 use crate::cli::output::{StatusInput, StatusReport, StatusVerdict, status};
+use crate::cli::{Common, Exit, Output, terminal};
 
 /// Runs the verb: 0, 5 if a run is held, 3 if a post-check is red or a pair broken, 4 if a part could not be read.
 ///

@@ -1,10 +1,9 @@
 //! `maint history`: the last records, newest first.
 
 use clap::Args;
-use maint_core::report;
 
-use super::cluster::{Session, tell_left_out};
-use super::{Common, Exit, Output, terminal};
+use crate::cli::cluster::{Session, tell_left_out};
+use crate::cli::{Common, Exit, Output, output, terminal};
 
 /// Arguments of `history`.
 #[derive(Debug, Args)]

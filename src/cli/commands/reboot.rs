@@ -5,13 +5,13 @@ use maint_core::api::Action;
 use maint_core::api::record::MaintenanceSpec;
 use maint_core::config::{Scope, Settings};
 
-use super::ask::Ask;
-use super::cluster::{Session, name_of};
-use super::follow::{Watcher, conclude};
-use super::interrupt::Interrupts;
-use super::who_acts::who_acts;
-use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::ask::Ask;
+use crate::cli::cluster::{Session, name_of};
+use crate::cli::follow::{Watcher, conclude};
+use crate::cli::interrupt::Interrupts;
 use crate::cli::output::RunDocument;
+use crate::cli::who_acts::who_acts;
+use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `reboot`.
 #[derive(Debug, Args)]
@@ -42,13 +42,13 @@ impl Reboot {
     }
 
     /// What is asked for, and its scope. Who acts is left open where nobody was named.
-    pub(super) fn wish(&self, settings: &Settings) -> Result<(MaintenanceSpec, Scope), Failure> {
+    pub fn wish(&self, settings: &Settings) -> Result<(MaintenanceSpec, Scope), Failure> {
         let scope = self.scope(settings)?;
         Ok((self.ask.wish(settings, &scope, self.action, false)?, scope))
     }
 
     /// Runs it on a connected cluster.
-    pub(super) async fn on(
+    pub async fn on(
         &self,
         session: &Session,
         common: &Common,

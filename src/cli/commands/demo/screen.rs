@@ -8,10 +8,10 @@ use maint_core::jiff::Timestamp;
 use maint_core::text::tame;
 use maint_sim::demo::{Audience, Line, Outcome, Story, Voice};
 
-use super::super::interrupt::Interrupts;
-use super::super::{Common, Output, terminal};
 use super::files::Files;
+use crate::cli::interrupt::Interrupts;
 use crate::cli::output::Paint;
+use crate::cli::{Common, Output, terminal};
 
 /// Columns of the text; most terminals have as many.
 const COLUMNS: usize = 110;

@@ -8,10 +8,10 @@ use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use serde_json::json;
 
-use super::cluster::{Right, Session, Who, explain, is_before_commit, not_now};
-use super::follow::{Watcher, conclude};
-use super::interrupt::Interrupts;
-use super::{Common, Exit, Output, terminal};
+use crate::cli::cluster::{Right, Session, Who, explain, is_before_commit, not_now};
+use crate::cli::follow::{Watcher, conclude};
+use crate::cli::interrupt::Interrupts;
+use crate::cli::{Common, Exit, Output, terminal};
 
 /// Arguments of `done`.
 #[derive(Debug, Args)]
@@ -80,7 +80,7 @@ impl Resume {
     }
 
     /// Runs it on a connected cluster.
-    pub(super) async fn on(
+    pub async fn on(
         &self,
         session: &Session,
         common: &Common,

@@ -13,12 +13,12 @@ use maint_engine::drive::Records as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 
-use super::ask::Ask;
-use super::claim::{Claim, judge};
-use super::cluster::{Session, name_of};
-use super::follow::{Ended, Look, Watcher, conclude};
-use super::interrupt::Interrupts;
-use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::ask::Ask;
+use crate::cli::claim::{Claim, judge};
+use crate::cli::cluster::{Session, name_of};
+use crate::cli::follow::{Ended, Look, Watcher, conclude};
+use crate::cli::interrupt::Interrupts;
+use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `run`.
 #[derive(Debug, Args)]
@@ -55,7 +55,7 @@ impl Run {
     }
 
     /// What is asked for, and its scope.
-    pub(super) fn wish(&self, settings: &Settings) -> Result<(MaintenanceSpec, Scope), Failure> {
+    pub fn wish(&self, settings: &Settings) -> Result<(MaintenanceSpec, Scope), Failure> {
         let scope = Scope::find(settings, &self.scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
         let wish = self.ask.wish(settings, &scope, Some(Action::External), true)?;
         self.find_command()?;
@@ -63,7 +63,7 @@ impl Run {
     }
 
     /// Runs it on a connected cluster.
-    pub(super) async fn on(
+    pub async fn on(
         &self,
         session: &Session,
         common: &Common,

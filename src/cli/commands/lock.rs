@@ -11,10 +11,10 @@ use maint_engine::execute::WriteError;
 use maint_engine::request::ReleasedLock;
 use serde_json::json;
 
-use super::cluster::{Right, Session, explain, not_now};
-use super::input::{Gathered, Input, machine_clock};
-use super::{Common, Exit, Failure, Output, terminal};
+use crate::cli::cluster::{Right, Session, explain, not_now};
+use crate::cli::input::{Gathered, Input, machine_clock};
 use crate::cli::output::{self, LockReport};
+use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 const SOURCES: [SourceId; 3] = [SourceId::Nodes, SourceId::DaemonSets, SourceId::Maintenances];
 

@@ -10,10 +10,10 @@ use maint_core::jiff::Timestamp;
 use maint_core::preview::{self, Input as Question};
 
 use super::check::{not_asked, targets};
-use super::cluster::Session;
-use super::input::{Gathered, Input, machine_clock, quoted};
-use super::{Common, Exit, Failure, Output, terminal, time};
+use crate::cli::cluster::Session;
+use crate::cli::input::{Gathered, Input, machine_clock, quoted};
 use crate::cli::output::{self, PlanHead, PlanOrderReport, PlanReport};
+use crate::cli::{Common, Exit, Failure, Output, terminal, time};
 
 /// Shown below `maint plan --help`.
 const HELP: &str = "\

@@ -1,0 +1,23 @@
+//! The subcommands: their arguments and what they run.
+
+pub mod canary;
+pub mod check;
+pub mod config;
+pub mod crds;
+pub mod demo;
+pub mod doctor;
+pub mod halt;
+pub mod history;
+pub mod hold;
+pub mod lock;
+pub mod matrix;
+pub mod plan;
+pub mod post_check;
+pub mod reboot;
+pub mod report;
+pub mod run;
+pub mod serve;
+pub mod show;
+pub mod status;
+pub mod windows;
+pub mod words;
