@@ -1,7 +1,6 @@
 //! Watching a run to its end: what is told on the way, and how the watching can end.
 
 use std::fmt::Write as _;
-use std::io::IsTerminal as _;
 use std::time::Duration;
 
 use maint_core::api::record::{Maintenance, Word};
@@ -15,6 +14,7 @@ use maint_engine::runtime::Instant;
 
 use super::cluster::{Session, is_before_commit, name_of};
 use super::interrupt::Interrupts;
+use super::terminal::Screen;
 use super::{Common, Exit, Output, terminal};
 use crate::cli::output::{RunDocument, verdict};
 
@@ -22,8 +22,6 @@ use crate::cli::output::{RunDocument, verdict};
 const LOOK: Duration = Duration::from_secs(1);
 /// A leader that has not written a status by then is not there.
 const LEADER_LIMIT: Duration = Duration::from_secs(30);
-/// Columns of the live line; a longer one would leave pieces of itself behind.
-const LIVE_COLUMNS: usize = 79;
 
 /// How the watching of a run ended.
 #[derive(Debug)]
@@ -87,7 +85,7 @@ impl<'a> Watcher<'a> {
             session,
             name: name_of(record),
             follow,
-            screen: Screen { terminal: std::io::stderr().is_terminal(), shown: false },
+            screen: Screen::new(),
             interrupts,
             begun: session.clock.instant(),
             away_from,
@@ -238,32 +236,6 @@ fn mark(record: &Maintenance) -> String {
     let Some(status) = &record.status else { return String::new() };
     let last = status.timeline.last().map(|entry| format!("{} {}", entry.at, entry.message)).unwrap_or_default();
     format!("{} {:?} {last}", status.phase, status.step_started_at)
-}
-
-/// Lines on stderr, and a live one below them on a terminal.
-struct Screen {
-    terminal: bool,
-    shown: bool,
-}
-
-impl Screen {
-    fn line(&mut self, text: &str) -> std::io::Result<()> {
-        self.clear()?;
-        terminal::talk(&format!("{text}\n"))
-    }
-
-    fn live(&mut self, text: &str) -> std::io::Result<()> {
-        if !self.terminal {
-            return Ok(());
-        }
-        self.clear()?;
-        self.shown = true;
-        terminal::talk(&text.chars().take(LIVE_COLUMNS).collect::<String>())
-    }
-
-    fn clear(&mut self) -> std::io::Result<()> {
-        if std::mem::take(&mut self.shown) { terminal::talk("\r\u{1b}[K") } else { Ok(()) }
-    }
 }
 
 /// Tells how it ended, cancels what no leader took, and gives the exit code.

@@ -5,6 +5,9 @@ use std::io::{IsTerminal as _, Write as _};
 use super::{Color, Common};
 use crate::cli::output::{Glyphs, Paint};
 
+/// Columns of the live line; a longer one would leave pieces of itself behind.
+const LIVE_COLUMNS: usize = 79;
+
 /// Writes data to stdout.
 pub fn data(text: &str) -> std::io::Result<()> {
     let mut stdout = std::io::stdout().lock();
@@ -20,6 +23,36 @@ pub fn talk(text: &str) -> std::io::Result<()> {
 /// Writes a document for programs to stdout.
 pub fn json(document: &impl serde::Serialize) -> anyhow::Result<()> {
     Ok(data(&format!("{}\n", serde_json::to_string_pretty(document)?))?)
+}
+
+/// Lines on stderr, and a live one below them on a terminal.
+pub struct Screen {
+    terminal: bool,
+    shown: bool,
+}
+
+impl Screen {
+    pub fn new() -> Self {
+        Self { terminal: std::io::stderr().is_terminal(), shown: false }
+    }
+
+    pub fn line(&mut self, text: &str) -> std::io::Result<()> {
+        self.clear()?;
+        talk(&format!("{text}\n"))
+    }
+
+    pub fn live(&mut self, text: &str) -> std::io::Result<()> {
+        if !self.terminal {
+            return Ok(());
+        }
+        self.clear()?;
+        self.shown = true;
+        talk(&text.chars().take(LIVE_COLUMNS).collect::<String>())
+    }
+
+    pub fn clear(&mut self) -> std::io::Result<()> {
+        if std::mem::take(&mut self.shown) { console::Term::stderr().clear_line() } else { Ok(()) }
+    }
 }
 
 impl Common {

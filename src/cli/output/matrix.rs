@@ -14,6 +14,7 @@ use maint_core::matrix::diagnosis::{Context, Diagnosis, Problem, Seen, Shape, di
 use maint_core::matrix::history::courses;
 use maint_core::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness, caveats};
 use maint_core::state::GreenMatrix;
+use maint_core::text::tame;
 use serde::Serialize;
 
 pub use text::{Style, text};
@@ -306,7 +307,7 @@ pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
         if was != Some(&cell.verdict) {
             let was = was.map_or("not asked", |verdict| verdict.as_str());
             let line = format!("{} -> {} was {was}, is {}: {}", cell.server, cell.node, cell.verdict, cell.detail);
-            lines.push(text::tame(&line));
+            lines.push(tame(&line));
         }
     }
     for server in &after.api_servers {
@@ -319,11 +320,11 @@ pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
         };
         let (was, is) = (was.map_or("not expected", state), state(&server.readiness));
         if was != is {
-            lines.push(text::tame(&format!("API server {} was {was}, is {is}", server.name)));
+            lines.push(tame(&format!("API server {} was {was}, is {is}", server.name)));
         }
     }
     if before.problems != after.problems {
-        lines.extend(after.problems.iter().map(|problem| text::tame(problem)));
+        lines.extend(after.problems.iter().map(|problem| tame(problem)));
     }
     let more = lines.len().saturating_sub(PAIR_LINES);
     lines.truncate(PAIR_LINES);

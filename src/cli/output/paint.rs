@@ -1,5 +1,6 @@
 //! Marks and colours. A mark is always there, so that colour alone never tells anything.
 
+use anstyle::AnsiColor;
 use maint_core::api::Status;
 
 /// Which marks a terminal can show.
@@ -50,24 +51,22 @@ impl Paint {
     /// Text in the colour of a status: pass green, warn yellow, block red, unknown magenta, the rest dim.
     #[must_use]
     pub fn status(self, status: Status, text: &str) -> String {
-        let code = match status {
-            Status::Pass => "32",
-            Status::Warn => "33",
-            Status::Block => "1;31",
-            Status::Unknown => "1;35",
-            Status::NotApplicable => "2",
+        let style = match status {
+            Status::Pass => AnsiColor::Green.on_default(),
+            Status::Warn => AnsiColor::Yellow.on_default(),
+            Status::Block => AnsiColor::Red.on_default().bold(),
+            Status::Unknown => AnsiColor::Magenta.on_default().bold(),
+            Status::NotApplicable => anstyle::Style::new().dimmed(),
         };
-        self.wrap(code, text)
+        let style = if self.colour { style } else { anstyle::Style::new() };
+        // anstyle writes one sequence per attribute. Join them, because released output has a single one.
+        format!("{}{text}{style:#}", style.to_string().replace("m\u{1b}[", ";"))
     }
 
     /// Text that may step back.
     #[must_use]
     pub fn dim(self, text: &str) -> String {
-        self.wrap("2", text)
-    }
-
-    fn wrap(self, code: &str, text: &str) -> String {
-        if self.colour { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
+        self.status(Status::NotApplicable, text)
     }
 }
 

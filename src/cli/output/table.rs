@@ -1,10 +1,12 @@
 //! Aligned columns of text.
 
+use unicode_width::UnicodeWidthStr as _;
+
 /// Rows as aligned columns, two spaces between them and before the first; the last column is not padded.
 #[must_use]
 pub(super) fn table(rows: &[Vec<String>]) -> String {
     let columns = rows.iter().map(Vec::len).max().unwrap_or_default();
-    let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.chars().count()).max();
+    let width = |column: usize| rows.iter().filter_map(|row| row.get(column)).map(|cell| cell.width()).max();
     let widths: Vec<usize> = (0..columns).map(|column| width(column).unwrap_or_default()).collect();
     let mut text = String::new();
     for row in rows {
@@ -12,8 +14,7 @@ pub(super) fn table(rows: &[Vec<String>]) -> String {
         for (cell, width) in row.iter().zip(&widths) {
             line.push_str("  ");
             line.push_str(cell);
-            // Counted in characters: names and messages need not be ASCII.
-            line.extend(std::iter::repeat_n(' ', width.saturating_sub(cell.chars().count())));
+            line.extend(std::iter::repeat_n(' ', width.saturating_sub(cell.width())));
         }
         text.push_str(line.trim_end());
         text.push('\n');

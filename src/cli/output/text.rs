@@ -7,8 +7,8 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::{GateId, Status, Verdict};
-use maint_core::report::FindingReport;
 use maint_core::report::why::{self, Told};
+use maint_core::report::{FindingReport, length};
 use maint_core::text::{list, tame};
 
 use super::check::{CheckReport, NodeReport, NotAsked};
@@ -40,10 +40,9 @@ pub fn since(since: Timestamp, now: Timestamp) -> String {
     if seconds < 0 {
         return format!("in the future ({since})");
     }
-    let (days, rest) = (seconds / 86_400, seconds % 86_400);
-    let time = format!("{:02}:{:02}:{:02}", rest / 3_600, rest % 3_600 / 60, rest % 60);
-    if days > 0 {
-        return format!("{days}d {time} ({}T{clock})", since.strftime("%Y-%m-%d"));
+    let time = length(seconds);
+    if seconds >= 86_400 {
+        return format!("{time} ({}T{clock})", since.strftime("%Y-%m-%d"));
     }
     format!("{time} ({clock})")
 }

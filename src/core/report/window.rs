@@ -16,7 +16,7 @@ use crate::api::record::{
 };
 use crate::api::{GateId, MessageKind, Phase, Reason, Time, Trigger};
 use crate::config::Mode;
-use crate::text::{count, tame};
+use crate::text::{count, list, tame};
 
 /// Runs and waiting nodes that a report names.
 const MAX_LISTED: usize = 50;
@@ -227,12 +227,7 @@ fn verdict(input: &WindowInput<'_>, runs: &[ReportedRun], skipped: &[SkippedNode
 }
 
 fn nodes<'a>(names: impl Iterator<Item = &'a str>) -> String {
-    let names: Vec<&str> = names.collect();
-    let shown = names.iter().take(MAX_TOLD).copied().collect::<Vec<_>>().join(", ");
-    match names.len().saturating_sub(MAX_TOLD) {
-        0 => shown,
-        more => format!("{shown} and {more} more"),
-    }
+    list(names, MAX_TOLD)
 }
 
 /// The verdict line.

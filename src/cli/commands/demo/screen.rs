@@ -1,12 +1,13 @@
 //! The night on a terminal or in a file: a line for what happened, and on a terminal a last one for where it is.
 
 use std::fmt::Write as _;
-use std::io::{self, IsTerminal as _};
+use std::io;
 
 use maint_core::api::Status;
 use maint_core::jiff::Timestamp;
 use maint_core::text::tame;
 use maint_sim::demo::{Audience, Line, Outcome, Story, Voice};
+use textwrap::WordSplitter;
 
 use super::files::Files;
 use crate::cli::interrupt::Interrupts;
@@ -17,16 +18,13 @@ use crate::cli::{Common, Output, terminal};
 const COLUMNS: usize = 110;
 /// Columns before a sentence: time and who says it.
 const MARGIN: usize = 20;
-/// Columns of the live line; a longer one would leave pieces of itself behind.
-const LIVE_COLUMNS: usize = 79;
 
 /// Where the night is told.
 pub struct Screen {
     paint: Paint,
     /// Whether stdout is kept for a document.
     aside: bool,
-    /// On a terminal: whether the live line is there now.
-    live: Option<bool>,
+    live: terminal::Screen,
     /// Whether the cluster stays open when the story is over.
     stays: bool,
 }
@@ -34,7 +32,7 @@ pub struct Screen {
 impl Screen {
     /// The screen of this process.
     pub fn new(common: &Common) -> Self {
-        let live = io::stderr().is_terminal().then_some(false);
+        let live = terminal::Screen::new();
         Self { paint: common.paint(), aside: common.output == Output::Json, live, stays: false }
     }
 
@@ -78,7 +76,7 @@ impl Screen {
     /// # Errors
     /// If stderr is gone.
     pub fn clear(&mut self) -> io::Result<()> {
-        if self.live.as_mut().is_some_and(std::mem::take) { terminal::talk("\r\u{1b}[K") } else { Ok(()) }
+        self.live.clear()
     }
 
     fn write(&mut self, text: &str) -> io::Result<()> {
@@ -94,13 +92,8 @@ impl Audience for Screen {
     }
 
     fn live(&mut self, at: Timestamp, text: &str) -> io::Result<()> {
-        if self.live.is_none() {
-            return Ok(());
-        }
-        self.clear()?;
-        self.live = Some(true);
         let line = format!("{}  {text}", at.strftime("%H:%M:%S"));
-        terminal::talk(&line.chars().take(LIVE_COLUMNS).collect::<String>())
+        self.live.live(&line)
     }
 
     async fn over(&mut self, outcome: &Outcome) -> io::Result<()> {
@@ -160,24 +153,8 @@ fn status(line: &Line) -> Option<Status> {
 
 /// A sentence in lines of at most so many columns, unless a word is longer.
 fn wrapped(text: &str, columns: usize) -> Vec<String> {
-    let mut lines: Vec<String> = vec![String::new()];
-    let mut width = 0;
-    for word in text.split(' ') {
-        let length = word.chars().count();
-        if width > 0 && width + 1 + length > columns {
-            lines.push(String::new());
-            width = 0;
-        }
-        if let Some(line) = lines.last_mut() {
-            if width > 0 {
-                line.push(' ');
-                width += 1;
-            }
-            line.push_str(word);
-            width += length;
-        }
-    }
-    lines
+    let options = textwrap::Options::new(columns).break_words(false).word_splitter(WordSplitter::NoHyphenation);
+    textwrap::wrap(text.trim_start_matches(' '), options).into_iter().map(String::from).collect()
 }
 
 #[cfg(test)]

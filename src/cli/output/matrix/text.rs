@@ -3,10 +3,13 @@
 use std::collections::BTreeSet;
 use std::fmt::Write as _;
 
-use maint_core::api::Reason;
+use maint_core::api::{Reason, Status};
 use maint_core::matrix::{ApiServer, Cell, CellVerdict, Probe, Readiness};
+use maint_core::text::tame;
+use unicode_width::UnicodeWidthStr as _;
 
 use super::{CellCounts, MatrixReport, MatrixVerdict, PAIR_LINES};
+use crate::cli::output;
 
 /// How the text is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
@@ -39,14 +42,14 @@ struct View<'a> {
 
 impl View<'_> {
     fn paint(&self, verdict: Option<CellVerdict>, text: &str) -> String {
-        let code = match verdict {
-            Some(CellVerdict::Green) => "32",
-            Some(CellVerdict::Broken | CellVerdict::ServerDown) => "1;31",
-            Some(CellVerdict::Unhealthy) => "33",
-            Some(CellVerdict::Unknown) => "1;35",
-            None => "2",
+        let status = match verdict {
+            Some(CellVerdict::Green) => Status::Pass,
+            Some(CellVerdict::Broken | CellVerdict::ServerDown) => Status::Block,
+            Some(CellVerdict::Unhealthy) => Status::Warn,
+            Some(CellVerdict::Unknown) => Status::Unknown,
+            None => Status::NotApplicable,
         };
-        if self.style.colour { format!("\u{1b}[{code}m{text}\u{1b}[0m") } else { text.to_owned() }
+        output::Paint { colour: self.style.colour, ..output::Paint::PLAIN }.status(status, text)
     }
 
     /// The mark of a cell; the diagonal is in brackets, since k3s reaches its own kubelet without a tunnel.
@@ -118,7 +121,7 @@ impl View<'_> {
         }
         let servers: Vec<&str> = report.api_servers.iter().map(|server| server.name.as_str()).collect();
         let nodes: Vec<&str> = report.nodes.iter().map(String::as_str).collect();
-        let width = nodes.iter().map(|node| node.chars().count().max(8) + 2).sum::<usize>();
+        let width = nodes.iter().map(|node| node.width().max(8) + 2).sum::<usize>();
         line(text, "");
         if width <= TABLE_WIDTH {
             self.grid(text, "API server", &servers, &nodes, |server, node| self.cell(server, node));
@@ -155,20 +158,20 @@ impl View<'_> {
         columns: &[&str],
         cell: impl Fn(&str, &str) -> Option<&'c Cell>,
     ) {
-        let first = rows.iter().map(|row| row.chars().count()).max().unwrap_or(0).max(corner.chars().count());
+        let first = rows.iter().map(|row| row.width()).max().unwrap_or(0).max(corner.width());
         let mut head = format!("{corner:first$}");
         for column in columns {
-            let _ = write!(head, "  {:^width$}", tame(column), width = column.chars().count().max(8));
+            let _ = write!(head, "  {:^width$}", tame(column), width = column.width().max(8));
         }
         line(text, head.trim_end());
         for row in rows {
             let mut cells = format!("{:first$}", tame(row));
             for column in columns {
-                let width = column.chars().count().max(8);
+                let width = column.width().max(8);
                 let found = cell(row, column);
                 let mark = self.mark(found);
-                let left = width.saturating_sub(mark.chars().count()) / 2;
-                let right = width.saturating_sub(mark.chars().count()) - left;
+                let left = width.saturating_sub(mark.width()) / 2;
+                let right = width.saturating_sub(mark.width()) - left;
                 let painted = self.paint(found.map(|cell| cell.verdict), &mark);
                 let _ = write!(cells, "  {}{painted}{}", " ".repeat(left), " ".repeat(right));
             }
@@ -256,9 +259,4 @@ impl View<'_> {
 fn line(text: &mut String, line: &str) {
     text.push_str(line);
     text.push('\n');
-}
-
-/// Text of the cluster without anything that steers a terminal.
-pub(super) fn tame(text: &str) -> String {
-    text.chars().flat_map(|c| if c.is_control() { c.escape_default().collect::<Vec<_>>() } else { vec![c] }).collect()
 }
