@@ -10,6 +10,7 @@ mod error;
 mod eviction;
 mod kured_lock;
 mod node;
+mod pod;
 mod port;
 pub(crate) mod preflight_pod;
 mod report;
@@ -19,6 +20,7 @@ mod state;
 use std::sync::Arc;
 
 use http::Method;
+use k8s_openapi::api::core::v1::Pod;
 use maint_core::api::names;
 use maint_core::api::record::{Maintenance, MaintenanceStatus};
 use maint_core::config::Settings;
@@ -83,9 +85,9 @@ impl<C: Calls> KubeFenced<C> {
         answer
     }
 
-    async fn create_pod(&self, guard: &LeaseGuard, namespace: &str, pod: Value) -> Result<(), WriteError> {
+    async fn create_pod(&self, guard: &LeaseGuard, namespace: &str, pod: Pod) -> Result<(), WriteError> {
         let path = format!("/api/v1/namespaces/{namespace}/pods?fieldManager=maint");
-        match self.call(guard, Method::POST, &path, Form::Json, pod).await {
+        match self.call(guard, Method::POST, &path, Form::Json, json!(pod)).await {
             // It is there already: its name is the record's, so it is ours.
             Ok(_) | Err(WriteError::Conflict(_)) => Ok(()),
             Err(error) => Err(error),

@@ -1,7 +1,9 @@
 //! The short-lived privileged pod that makes a node go down.
 
+use k8s_openapi::api::core::v1::{Pod, PodSpec, SecurityContext};
 use maint_core::config::PodAction;
-use serde_json::{Value, json};
+
+use super::pod;
 
 /// Compares the boot ID first: a pod that starts again after the reboot, or on a node that was rebooted meanwhile,
 /// does nothing. What follows is run in the host's namespaces.
@@ -16,45 +18,33 @@ exec nsenter --target 1 --mount --uts --ipc --net --pid -- "$@""#;
 const DEADLINE_SECONDS: i64 = 300;
 
 /// The pod. It is bound to the node by name: the node is cordoned, the scheduler would not place it.
-pub(super) fn manifest(action: &PodAction, name: &str, node: &str, boot_id: &str) -> Value {
+pub(super) fn manifest(action: &PodAction, name: &str, node: &str, boot_id: &str) -> Pod {
     let mut command = vec!["/bin/sh", "-c", SCRIPT, "maint"];
     command.extend(action.command.iter().map(String::as_str));
-    json!({
-        "apiVersion": "v1", "kind": "Pod",
-        "metadata": {
-            "name": name, "namespace": action.namespace,
-            "labels": {"app.kubernetes.io/managed-by": "maint", "maint.dev/action": "pod"},
-            "annotations": {"maint.dev/reboot-action": "true"},
-        },
-        "spec": {
-            "nodeName": node,
-            "restartPolicy": "Never",
-            "hostPID": true,
-            "automountServiceAccountToken": false,
-            "activeDeadlineSeconds": DEADLINE_SECONDS,
-            "terminationGracePeriodSeconds": 5,
-            "tolerations": [{"operator": "Exists"}],
-            "containers": [{
-                "name": "action",
-                "image": action.image,
-                "command": command,
-                "env": [{"name": "EXPECTED_BOOT_ID", "value": boot_id}],
-                "securityContext": {"privileged": true, "runAsUser": 0},
-                "terminationMessagePolicy": "FallbackToLogsOnError",
-                "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
-            }],
-        },
-    })
+    let mut metadata = pod::metadata(&action.namespace, name, ("maint.dev/action", "pod"));
+    metadata.annotations = Some(pod::map(&[("maint.dev/reboot-action", "true")]));
+    let mut container = pod::shell("action", &action.image, &command, &[("EXPECTED_BOOT_ID", boot_id)]);
+    container.security_context =
+        Some(SecurityContext { privileged: Some(true), run_as_user: Some(0), ..SecurityContext::default() });
+    let spec = PodSpec {
+        host_pid: Some(true),
+        active_deadline_seconds: Some(DEADLINE_SECONDS),
+        termination_grace_period_seconds: Some(5),
+        ..PodSpec::default()
+    };
+    pod::on_node(node, metadata, container, spec)
 }
 
 #[cfg(test)]
 mod tests {
+    use serde_json::json;
+
     use super::*;
 
     #[test]
     fn it_acts_on_one_boot_only_and_is_bound_to_its_node() {
         let action = PodAction { image: "busybox@sha256:00".into(), ..PodAction::default() };
-        let pod = manifest(&action, "maint-a", "worker2", "boot-1");
+        let pod = json!(manifest(&action, "maint-a", "worker2", "boot-1"));
         assert_eq!(pod["spec"]["nodeName"], "worker2");
         let container = &pod["spec"]["containers"][0];
         assert_eq!(container["env"][0]["value"], "boot-1");

@@ -1,8 +1,8 @@
 //! The preflight pod: the action's or the sentinel's pod, with a script that only checks.
 
+use k8s_openapi::api::core::v1::Pod;
 use maint_core::config::Settings;
 use maint_core::plan::Preflight;
-use serde_json::{Value, json};
 
 use super::{action_pod, sentinel_pod};
 
@@ -14,7 +14,7 @@ nsenter --target 1 --mount --uts --ipc --net --pid -- \
 const CHECK_DIRECTORY: &str = r#"[ -w "${FILE%/*}" ] || { echo "the sentinel's directory is not writable"; exit 1; }"#;
 
 /// The pod. Admission and the kubelet treat it like the one that it stands in for.
-pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &str) -> Value {
+pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &str) -> Pod {
     let (mut pod, script) = match of {
         Preflight::ActionPod => (action_pod::manifest(&settings.action.pod, name, node, ""), FIND_COMMAND),
         Preflight::Sentinel(path) => {
@@ -22,9 +22,11 @@ pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &s
             (sentinel_pod::manifest(&settings.kured.sentinel, &asked), CHECK_DIRECTORY)
         }
     };
-    pod["metadata"]["labels"]["maint.dev/action"] = json!("preflight");
-    pod["metadata"]["annotations"] = json!({});
-    pod["spec"]["containers"][0]["command"][2] = json!(script);
+    pod.metadata.labels.get_or_insert_default().insert("maint.dev/action".into(), "preflight".into());
+    pod.metadata.annotations.get_or_insert_default().clear();
+    for container in pod.spec.iter_mut().flat_map(|spec| &mut spec.containers) {
+        container.command.get_or_insert_default()[2] = script.into();
+    }
     pod
 }
 
@@ -32,13 +34,15 @@ pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &s
 mod tests {
     use std::process::Command;
 
+    use serde_json::json;
+
     use super::*;
 
     #[test]
     fn it_differs_from_the_action_pod_only_in_its_script() {
         let settings = Settings::default();
-        let mut preflight = manifest(&settings, &Preflight::ActionPod, "a", "worker2");
-        let mut action = action_pod::manifest(&settings.action.pod, "a", "worker2", "");
+        let mut preflight = json!(manifest(&settings, &Preflight::ActionPod, "a", "worker2"));
+        let mut action = json!(action_pod::manifest(&settings.action.pod, "a", "worker2", ""));
         assert_eq!(preflight["spec"]["containers"][0]["command"][2].take(), FIND_COMMAND);
         assert!(action["spec"]["containers"][0]["command"][2].take().as_str().unwrap().contains("exec nsenter"));
         assert_eq!(preflight["spec"], action["spec"]);

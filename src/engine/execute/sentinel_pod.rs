@@ -3,8 +3,10 @@
 //! kured's own mount of the file is read-only, so a pod with the file's folder as a host path is the way; it needs no
 //! privilege beyond that path. Where SELinux confines containers, its namespace must let them write there.
 
+use k8s_openapi::api::core::v1::{Container, HostPathVolumeSource, Pod, PodSpec, SecurityContext, Volume, VolumeMount};
 use maint_core::config::SentinelPod;
-use serde_json::{Value, json};
+
+use super::pod;
 
 /// Makes the file where there is none, on the boot that it was asked for only. The file says whose it is.
 const MAKE: &str = r#"now="$(cat /proc/sys/kernel/random/boot_id)"
@@ -50,49 +52,35 @@ pub(super) struct Asked<'a> {
 }
 
 /// The pod. It is bound to the node by name: the node is cordoned, the scheduler would not place it.
-pub(super) fn manifest(settings: &SentinelPod, asked: &Asked<'_>) -> Value {
+pub(super) fn manifest(settings: &SentinelPod, asked: &Asked<'_>) -> Pod {
     let (folder, file) = asked.path.rsplit_once('/').unwrap_or_default();
     let folder = if folder.is_empty() { "/" } else { folder };
     let script = if asked.wanted_on.is_some() { MAKE } else { REMOVE };
-    json!({
-        "apiVersion": "v1", "kind": "Pod",
-        "metadata": {
-            "name": asked.name, "namespace": settings.namespace,
-            "labels": {"app.kubernetes.io/managed-by": "maint", "maint.dev/action": "sentinel"},
-        },
-        "spec": {
-            "nodeName": asked.node,
-            "restartPolicy": "Never",
-            "automountServiceAccountToken": false,
-            "activeDeadlineSeconds": DEADLINE_SECONDS,
-            "terminationGracePeriodSeconds": 5,
-            "tolerations": [{"operator": "Exists"}],
-            "containers": [{
-                "name": "sentinel",
-                "image": settings.image,
-                "command": ["/bin/sh", "-c", script],
-                "env": [
-                    {"name": "FILE", "value": format!("{FOLDER}/{file}")},
-                    {"name": "MARK", "value": asked.mark},
-                    {"name": "EXPECTED_BOOT_ID", "value": asked.wanted_on.unwrap_or_default()},
-                ],
-                "securityContext": {
-                    "privileged": false, "allowPrivilegeEscalation": false, "readOnlyRootFilesystem": true,
-                    "runAsUser": 0, "capabilities": {"drop": ["ALL"]},
-                },
-                "volumeMounts": [{"name": "folder", "mountPath": FOLDER}],
-                "terminationMessagePolicy": "FallbackToLogsOnError",
-                "resources": {"requests": {"cpu": "10m", "memory": "16Mi"}},
-            }],
-            "volumes": [{"name": "folder", "hostPath": {"path": folder, "type": "Directory"}}],
-        },
-    })
+    let metadata = pod::metadata(&settings.namespace, asked.name, ("maint.dev/action", "sentinel"));
+    let file = format!("{FOLDER}/{file}");
+    let env = [("FILE", &*file), ("MARK", asked.mark), ("EXPECTED_BOOT_ID", asked.wanted_on.unwrap_or_default())];
+    let mount = VolumeMount { name: "folder".into(), mount_path: FOLDER.into(), ..VolumeMount::default() };
+    let container = Container {
+        security_context: Some(SecurityContext { privileged: Some(false), run_as_user: Some(0), ..pod::restricted() }),
+        volume_mounts: Some(vec![mount]),
+        ..pod::shell("sentinel", &settings.image, &["/bin/sh", "-c", script], &env)
+    };
+    let host_path = Some(HostPathVolumeSource { path: folder.into(), type_: Some("Directory".into()) });
+    let spec = PodSpec {
+        active_deadline_seconds: Some(DEADLINE_SECONDS),
+        termination_grace_period_seconds: Some(5),
+        volumes: Some(vec![Volume { name: "folder".into(), host_path, ..Volume::default() }]),
+        ..PodSpec::default()
+    };
+    pod::on_node(asked.node, metadata, container, spec)
 }
 
 #[cfg(test)]
 mod tests {
     use std::path::Path;
     use std::process::Command;
+
+    use serde_json::json;
 
     use super::*;
 
@@ -104,7 +92,7 @@ mod tests {
     #[test]
     fn it_has_one_folder_of_its_node_and_no_privilege() {
         let settings = SentinelPod { image: "busybox@sha256:00".into(), ..SentinelPod::default() };
-        let pod = manifest(&settings, &asked(Some("boot-1")));
+        let pod = json!(manifest(&settings, &asked(Some("boot-1"))));
         assert_eq!(pod["spec"]["nodeName"], "worker2");
         assert_eq!(pod["metadata"]["namespace"], "maint-actions");
         assert_eq!(pod["spec"]["volumes"][0]["hostPath"]["path"], "/var/run");

@@ -30,7 +30,7 @@ impl<C: Calls> Requests<C> {
             |message: &str| service.as_ref().is_some_and(|user| message.contains(&format!("\"{user}\"")));
         let path = format!("/api/v1/namespaces/{namespace}/pods?dryRun=All");
         let manifest = preflight_pod::manifest(settings, pod, "maint-doctor", node);
-        if let Err(error) = self.call(Method::POST, &path, Form::Json, manifest).await {
+        if let Err(error) = self.call(Method::POST, &path, Form::Json, json!(manifest)).await {
             let applies = error.rejection().filter(|why| !why.contains(DENIED_BY_RBAC) || is_about_service(why));
             return applies.map(|why| DryRun::Rejected(why.to_owned())).ok_or(error);
         }

@@ -2,6 +2,9 @@
 //! here the name says what is the same, and a series is counted by whoever tells it.
 
 use http::Method;
+use k8s_openapi::api::core::v1::ObjectReference;
+use k8s_openapi::api::events::v1::{Event, EventSeries};
+use k8s_openapi::apimachinery::pkg::apis::meta::v1::{MicroTime, ObjectMeta};
 use maint_core::api::names;
 use maint_core::report::events::{EventNote, Subject};
 use serde_json::{Value, json};
@@ -35,44 +38,39 @@ impl<C: Calls> Requests<C> {
     }
 }
 
-fn micros(at: jiff::Timestamp) -> String {
-    // MicroTime has exactly six digits.
-    format!("{at:.6}")
-}
-
 /// What a series says; a single Event has none, the API wants a count of 2 at least.
-fn series(note: &EventNote, now: jiff::Timestamp) -> Option<Value> {
-    (note.count > 1).then(|| json!({"count": note.count, "lastObservedTime": micros(now)}))
+fn series(note: &EventNote, now: jiff::Timestamp) -> Option<EventSeries> {
+    let count = note.count.try_into().unwrap_or(i32::MAX);
+    (note.count > 1).then_some(EventSeries { count, last_observed_time: MicroTime(now) })
 }
 
-fn reference(subject: &Subject) -> Value {
-    let mut reference = json!({
-        "apiVersion": subject.api_version, "kind": subject.kind, "name": subject.name, "uid": subject.uid,
-    });
-    if !subject.namespace.is_empty() {
-        reference["namespace"] = json!(subject.namespace);
+fn reference(subject: &Subject) -> ObjectReference {
+    ObjectReference {
+        api_version: Some(subject.api_version.into()),
+        kind: Some(subject.kind.into()),
+        namespace: Some(subject.namespace.clone()).filter(|namespace| !namespace.is_empty()),
+        name: Some(subject.name.clone()),
+        uid: Some(subject.uid.clone()),
+        ..ObjectReference::default()
     }
-    reference
 }
 
 fn body(note: &EventNote, instance: &str, now: jiff::Timestamp) -> Value {
-    let mut body = json!({
-        "apiVersion": "events.k8s.io/v1", "kind": "Event",
-        "metadata": {"name": note.name, "namespace": note.namespace()},
-        "eventTime": micros(note.at),
-        "type": if note.warning { "Warning" } else { "Normal" },
-        "reason": note.reason, "action": note.action, "note": note.note,
-        "regarding": reference(&note.regarding),
-        "reportingController": names::REPORTING_CONTROLLER,
-        "reportingInstance": instance.chars().take(MAX_INSTANCE).collect::<String>(),
-    });
-    if let Some(related) = &note.related {
-        body["related"] = reference(related);
-    }
-    if let Some(series) = series(note, now) {
-        body["series"] = series;
-    }
-    body
+    let (name, namespace) = (Some(note.name.clone()), Some(note.namespace().into()));
+    json!(Event {
+        metadata: ObjectMeta { name, namespace, ..ObjectMeta::default() },
+        event_time: Some(MicroTime(note.at)),
+        type_: Some(if note.warning { "Warning" } else { "Normal" }.into()),
+        reason: Some(note.reason.clone()),
+        action: Some(note.action.into()),
+        note: Some(note.note.clone()),
+        regarding: Some(reference(&note.regarding)),
+        related: note.related.as_ref().map(reference),
+        reporting_controller: Some(names::REPORTING_CONTROLLER.into()),
+        reporting_instance: Some(instance.chars().take(MAX_INSTANCE).collect()),
+        series: series(note, now),
+        ..Event::default()
+    })
 }
 
 #[cfg(test)]
