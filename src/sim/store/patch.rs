@@ -1,5 +1,6 @@
 //! Patches: JSON (RFC 6902), merge (RFC 7386), and the little of strategic merge that clusters' own parts use.
 
+use json_patch::PatchOperation;
 use serde_json::{Map, Value};
 
 use super::error::Refusal;
@@ -41,38 +42,13 @@ impl Form {
     /// # Errors
     /// 422 if a JSON patch does not apply, 400 if the patch itself is none.
     pub fn apply(self, object: &Value, patch: &Value) -> Result<Value, Refusal> {
+        let mut object = object.clone();
         match self {
-            Self::Json => json(object, patch),
-            Self::Merge => {
-                let mut object = object.clone();
-                merge(&mut object, patch);
-                Ok(object)
-            }
-            Self::Strategic => {
-                let mut object = object.clone();
-                strategic(&mut object, patch, "");
-                Ok(object)
-            }
+            Self::Json => json(&mut object, patch)?,
+            Self::Merge => json_patch::merge(&mut object, patch),
+            Self::Strategic => strategic(&mut object, patch, ""),
         }
-    }
-}
-
-/// RFC 7386.
-pub fn merge(target: &mut Value, patch: &Value) {
-    let Value::Object(patch) = patch else {
-        *target = patch.clone();
-        return;
-    };
-    if !target.is_object() {
-        *target = Value::Object(Map::new());
-    }
-    let Some(map) = target.as_object_mut() else { return };
-    for (key, value) in patch {
-        if value.is_null() {
-            map.remove(key);
-        } else {
-            merge(map.entry(key.clone()).or_insert(Value::Null), value);
-        }
+        Ok(object)
     }
 }
 
@@ -134,86 +110,23 @@ fn strategic(target: &mut Value, patch: &Value, field: &str) {
     }
 }
 
-fn json(object: &Value, patch: &Value) -> Result<Value, Refusal> {
+fn json(object: &mut Value, patch: &Value) -> Result<(), Refusal> {
     let Value::Array(operations) = patch else {
         return Err(Refusal::bad_request("error decoding patch: json: cannot unmarshal object into Go value"));
     };
-    let mut object = object.clone();
-    for operation in operations {
-        step(&mut object, operation).ok_or_else(Refusal::patch_failed)?;
-    }
-    Ok(object)
+    operations.iter().try_for_each(|operation| apply_operation(object, operation)).ok_or_else(Refusal::patch_failed)
 }
 
-fn step(object: &mut Value, operation: &Value) -> Option<()> {
-    let path = operation.get("path")?.as_str()?;
-    let value = || operation.get("value").cloned().unwrap_or(Value::Null);
-    match operation.get("op")?.as_str()? {
-        "add" => add(object, path, value()),
-        "replace" => {
-            *object.pointer_mut(path)? = value();
-            Some(())
+/// Applies one operation. The API server differs from RFC 6902 in two ways: a missing `value` is null, and a test for
+/// null passes on an absent member whose parent exists. The latter makes "create if absent" possible.
+fn apply_operation(object: &mut Value, operation: &Value) -> Option<()> {
+    let mut fields = operation.as_object()?.clone();
+    fields.entry("value").or_insert(Value::Null);
+    match serde_json::from_value(Value::Object(fields)).ok()? {
+        PatchOperation::Test(test) if test.value.is_null() && object.pointer(test.path.as_str()).is_none() => {
+            object.pointer(test.path.parent()?.as_str()).map(drop)
         }
-        "remove" => remove(object, path).map(drop),
-        "test" => test(object, path, &value()),
-        "copy" => {
-            let from = object.pointer(operation.get("from")?.as_str()?)?.clone();
-            add(object, path, from)
-        }
-        "move" => {
-            let from = remove(object, operation.get("from")?.as_str()?)?;
-            add(object, path, from)
-        }
-        _ => None,
-    }
-}
-
-/// A test for null passes on an absent member whose parent is there: that makes "create if absent" possible.
-fn test(object: &Value, path: &str, value: &Value) -> Option<()> {
-    if let Some(found) = object.pointer(path) {
-        return (found == value).then_some(());
-    }
-    let (parent, _) = split(path)?;
-    object.pointer(parent)?;
-    value.is_null().then_some(())
-}
-
-fn split(path: &str) -> Option<(&str, String)> {
-    let (parent, last) = path.rsplit_once('/')?;
-    Some((parent, last.replace("~1", "/").replace("~0", "~")))
-}
-
-fn add(object: &mut Value, path: &str, value: Value) -> Option<()> {
-    if path.is_empty() {
-        *object = value;
-        return Some(());
-    }
-    let (parent, last) = split(path)?;
-    match object.pointer_mut(parent)? {
-        Value::Object(map) => {
-            map.insert(last, value);
-        }
-        Value::Array(items) => {
-            let index = if last == "-" { items.len() } else { last.parse().ok()? };
-            if index > items.len() {
-                return None;
-            }
-            items.insert(index, value);
-        }
-        _ => return None,
-    }
-    Some(())
-}
-
-fn remove(object: &mut Value, path: &str) -> Option<Value> {
-    let (parent, last) = split(path)?;
-    match object.pointer_mut(parent)? {
-        Value::Object(map) => map.remove(&last),
-        Value::Array(items) => {
-            let index = last.parse::<usize>().ok()?;
-            (index < items.len()).then(|| items.remove(index))
-        }
-        _ => None,
+        operation => json_patch::patch(object, &[operation]).ok(),
     }
 }
 

@@ -7,7 +7,6 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::error::Refusal;
-use super::select;
 use super::watch::WatchRequest;
 
 /// What a path names.
@@ -66,7 +65,7 @@ impl Request {
         Self {
             method: method.to_owned(),
             path: path.to_owned(),
-            query: select::query(query),
+            query: form_urlencoded::parse(query.as_bytes()).into_owned().collect(),
             content_type: String::new(),
             user_agent: String::new(),
             upgrade: false,
@@ -151,7 +150,8 @@ impl Request {
 }
 
 fn target(path: &str) -> Target {
-    let mut parts: Vec<String> = path.split('/').filter(|part| !part.is_empty()).map(select::decode).collect();
+    let decode = |part| percent_encoding::percent_decode_str(part).decode_utf8_lossy().into_owned();
+    let mut parts: Vec<String> = path.split('/').filter(|part| !part.is_empty()).map(decode).collect();
     let (group, version) = match parts.first().map(String::as_str) {
         Some("api") if parts.len() > 2 => {
             let version = parts.remove(1);
@@ -264,6 +264,12 @@ impl From<Refusal> for Answer {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn queries_are_decoded() {
+        let request = Request::new("GET", "/api/v1/pods", "fieldSelector=spec.nodeName%3Dn-1&x&y=a+b%2fc%zz");
+        assert_eq!(["fieldSelector", "y"].map(|key| request.parameter(key)), ["spec.nodeName=n-1", "a b/c%zz"]);
+    }
 
     #[test]
     fn paths() {

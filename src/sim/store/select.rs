@@ -1,7 +1,5 @@
 //! Label and field selectors, as query parameters and as objects.
 
-use std::collections::BTreeMap;
-
 use serde_json::Value;
 
 use super::error::Refusal;
@@ -226,38 +224,6 @@ pub fn selectable(group: &str, resource: &str) -> &'static [&'static str] {
     }
 }
 
-/// The query of a URL, decoded.
-#[must_use]
-pub fn query(text: &str) -> BTreeMap<String, String> {
-    text.split('&')
-        .filter(|pair| !pair.is_empty())
-        .map(|pair| {
-            let (key, value) = pair.split_once('=').unwrap_or((pair, ""));
-            (decode(key), decode(value))
-        })
-        .collect()
-}
-
-/// Percent-decoding, with `+` for a space.
-#[must_use]
-pub fn decode(text: &str) -> String {
-    let bytes = text.as_bytes();
-    let (mut out, mut index) = (Vec::with_capacity(bytes.len()), 0);
-    while index < bytes.len() {
-        let hex = || text.get(index + 1..index + 3).and_then(|pair| u8::from_str_radix(pair, 16).ok());
-        match (bytes[index], hex()) {
-            (b'%', Some(byte)) => {
-                out.push(byte);
-                index += 2;
-            }
-            (b'+', _) => out.push(b' '),
-            (byte, _) => out.push(byte),
-        }
-        index += 1;
-    }
-    String::from_utf8_lossy(&out).into_owned()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -302,12 +268,5 @@ mod tests {
             let found = found.map(|fields| fields.matches(&node)).map_err(|refusal| refusal.code());
             assert_eq!(found, wanted, "{selector}");
         }
-    }
-
-    #[test]
-    fn queries_are_decoded() {
-        let found = query("fieldSelector=spec.nodeName%3Dn-1&limit=5&x");
-        assert_eq!(found.get("fieldSelector").map(String::as_str), Some("spec.nodeName=n-1"));
-        assert_eq!(decode("a+b%2fc%zz"), "a b/c%zz");
     }
 }
