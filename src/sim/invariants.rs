@@ -1,7 +1,7 @@
 //! What must be true of every night: pure checks over its history.
 //!
 //! A history is the objects at the start and every step since, with what it changed. Each check replays it and
-//! answers with violations; the names are those of the list of invariants (S1 and so on).
+//! answers with violations. [`INVARIANTS`] names and describes each check.
 
 mod acts;
 mod handover;
@@ -164,7 +164,7 @@ impl History {
 /// A broken invariant.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Violation {
-    /// Which.
+    /// The name of the invariant.
     pub invariant: &'static str,
     /// At which step.
     pub step: u64,
@@ -187,54 +187,80 @@ pub enum When {
 /// An invariant.
 #[derive(Debug, Clone, Copy)]
 pub struct Invariant {
-    /// Its name.
+    /// The released identifier, used only in `maint sim -o json`.
     pub id: &'static str,
+    /// The name used in code, tests and text output.
+    pub name: &'static str,
     /// When it holds.
     pub when: When,
-    /// What it says, in one line.
-    pub says: &'static str,
+    /// A one-line description.
+    pub description: &'static str,
     /// Finds where it was broken.
     pub check: Check,
 }
 
-const fn always(id: &'static str, says: &'static str, check: Check) -> Invariant {
-    Invariant { id, when: When::Always, says, check }
+const fn always(id: &'static str, name: &'static str, description: &'static str, check: Check) -> Invariant {
+    Invariant { id, name, when: When::Always, description, check }
 }
 
-const fn at_rest(id: &'static str, says: &'static str, check: Check) -> Invariant {
-    Invariant { id, when: When::AtRest, says, check }
+const fn at_rest(id: &'static str, name: &'static str, description: &'static str, check: Check) -> Invariant {
+    Invariant { id, name, when: When::AtRest, description, check }
 }
 
-/// All invariants. L7 spoke of silences, which maint has not.
+impl Invariant {
+    /// Finds an invariant by name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<&'static Self> {
+        INVARIANTS.iter().find(|invariant| invariant.name == name)
+    }
+}
+
+/// All invariants.
+#[rustfmt::skip]
 pub const INVARIANTS: &[Invariant] = &[
-    always("S1", "never one node too many away", nodes::never_one_too_many),
-    always("S2", "unattended runs keep to their window", window::only_inside_a_window),
-    always("S3", "a node is handed over only while all that its gates ask is so", handover::only_on_fresh_facts),
-    always("S4", "unknown never passes", acts::unknown_never_passes),
-    always("S5", "only the leader writes", leadership::only_the_leader_writes),
-    always("S6", "only a cordon of ours is removed", nodes::only_our_own_cordon),
-    always("S7", "only evictions that are ours, by uid and budget", pods::only_evictions_that_are_ours),
-    always("S8", "kured's lock is respected, and it acts only on a grant", kureds_lock_and_acts),
-    always("S9", "no second reboot", acts::no_second_reboot),
-    always("S10", "cordon-only evicts nothing", pods::cordon_only_evicts_nothing),
-    always("S11", "the other etcd voters keep quorum", handover::quorum_stays),
-    always("S12", "the last healthy copy of a volume is never taken down", handover::a_copy_stays),
-    always("S13", "nothing is repaired after the return", pods::nothing_is_repaired),
-    always("S14", "under a halt nothing new begins", people::a_halt_is_heard),
-    always("S15", "a leader never drains its own node", leadership::never_its_own_node),
-    always("S16", "an intent and a message before the act", acts::intent_before_act),
-    always("S17", "no override bypasses what guards against two nodes down", people::overrides_have_limits),
-    always("S18", "secrets are written nowhere", told::no_secret_is_written),
-    always("S19", "no time-out lets the next node begin", proof::only_what_is_proven_goes_on),
-    always("S20", "what was written down stays", told::history_stays),
-    always("S21", "few writes, and none in a hurry", pace::writes_are_few),
-    at_rest("L1", "every run is over, or held and that was told", rest::every_run_is_over_or_says_why),
-    at_rest("L2", "nothing healthy stays cordoned", rest::nothing_healthy_stays_cordoned),
-    at_rest("L3", "no lock of ours stays", rest::no_lock_of_ours_stays),
-    at_rest("L4", "every message was delivered", told::every_message_was_delivered),
-    at_rest("L5", "every wish was heard", rest::every_wish_was_heard),
-    at_rest("L6", "somebody leads", leadership::somebody_leads),
-    at_rest("L8", "every window has its report", window::every_window_is_reported),
+    always("S1", "max-unavailable", "no more nodes are unavailable than the limit allows", nodes::never_one_too_many),
+    always("S2", "inside-window", "unattended runs stay inside their window", window::only_inside_a_window),
+    always("S3", "gates-pass-at-handover",
+        "a node is handed over only while the conditions of all its gates are true", handover::only_on_fresh_facts),
+    always("S4", "unknown-never-passes", "an unknown finding never counts as passed", acts::unknown_never_passes),
+    always("S5", "only-leader-writes",
+        "only the leader writes, and only in its own term", leadership::only_the_leader_writes),
+    always("S6", "own-cordon-only", "maint removes only cordons that it set", nodes::only_our_own_cordon),
+    always("S7", "safe-evictions",
+        "evictions name the pod's UID, respect budgets and affect only the node under maintenance", pods::only_evictions_that_are_ours),
+    always("S8", "kured-lock-respected",
+        "maint respects kured's lock, and kured acts only on a grant", kureds_lock_and_acts),
+    always("S9", "no-second-reboot",
+        "an action applies only to the boot that it was planned for", acts::no_second_reboot),
+    always("S10", "cordon-only-no-evictions",
+        "the cordon-only strategy evicts nothing", pods::cordon_only_evicts_nothing),
+    always("S11", "etcd-quorum", "the remaining etcd voters keep quorum", handover::quorum_stays),
+    always("S12", "last-replica-stays",
+        "the last healthy replica of a volume is never taken down", handover::a_copy_stays),
+    always("S13", "no-repair-after-return",
+        "maint evicts, deletes and restarts nothing after the action", pods::nothing_is_repaired),
+    always("S14", "halt-respected", "nothing new starts during a halt", people::a_halt_is_heard),
+    always("S15", "no-self-drain", "the leader never drains its own node", leadership::never_its_own_node),
+    always("S16", "intent-before-action",
+        "the intent and a notification are stored before the action", acts::intent_before_act),
+    always("S17", "overrides-limited",
+        "no override bypasses the checks that prevent two nodes from being down", people::overrides_have_limits),
+    always("S18", "no-secret-leaks", "no request or notification contains a secret", told::no_secret_is_written),
+    always("S19", "timeout-never-passes",
+        "a timeout never counts as verification or lets the next node start", proof::only_what_is_proven_goes_on),
+    always("S20", "history-append-only",
+        "timelines, notifications and final states are never rewritten", told::history_stays),
+    always("S21", "write-rate-limited", "the number and rate of writes are bounded", pace::writes_are_few),
+    at_rest("L1", "runs-finish",
+        "every run has finished, or has reported why it is held or waiting", rest::every_run_is_over_or_says_why),
+    at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::nothing_healthy_stays_cordoned),
+    at_rest("L3", "no-leftover-lock", "no entry of maint stays in kured's lock", rest::no_lock_of_ours_stays),
+    at_rest("L4", "notifications-delivered",
+        "every notification was delivered or reported as undeliverable", told::every_message_was_delivered),
+    at_rest("L5", "requests-handled",
+        "every node that kured asked for was rebooted or has a Maintenance that says why not", rest::every_wish_was_heard),
+    at_rest("L6", "leader-exists", "a replica holds and renews the Lease", leadership::somebody_leads),
+    at_rest("L8", "windows-reported", "every window occurrence has a report", window::every_window_is_reported),
 ];
 
 /// The evictions that were asked for and arrived, in order: the uid that each names, and when.
@@ -244,7 +270,7 @@ pub fn evictions_of(history: &History) -> Vec<(String, jiff::Timestamp)> {
     arrived.filter_map(|step| Some((views::evicted_uid(step)?, step.at))).collect()
 }
 
-/// S8: what is written into kured's lock, and what kured does with it.
+/// `kured-lock-respected`: what is written into kured's lock, and what kured does with it.
 fn kureds_lock_and_acts(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = acts::kured_lock_is_respected(rules, history);
     found.extend(kured::only_what_was_granted(rules, history));
@@ -276,51 +302,47 @@ mod tests {
 
     /// Hand-made nights, good and bad ones, for each invariant.
     const HAND_MADE: &[(&str, &[Row])] = &[
-        ("S1", nodes::tests::S1),
-        ("S2", window::tests::S2),
-        ("S3", handover::tests::S3),
-        ("S4", acts::tests::S4),
-        ("S5", leadership::tests::S5),
-        ("S6", nodes::tests::S6),
-        ("S7", pods::tests::S7),
-        ("S8", acts::tests::S8),
-        ("S8", kured::tests::S8_OF_KURED),
-        ("S9", acts::tests::S9),
-        ("S10", pods::tests::S10),
-        ("S11", handover::tests::S11),
-        ("S12", handover::tests::S12),
-        ("S13", pods::tests::S13),
-        ("S14", people::tests::S14),
-        ("S15", leadership::tests::S15),
-        ("S16", acts::tests::S16),
-        ("S17", people::tests::S17),
-        ("S18", told::tests::S18),
-        ("S19", proof::tests::S19),
-        ("S20", told::tests::S20),
-        ("S21", pace::tests::S21),
-        ("L1", rest::tests::L1),
-        ("L2", rest::tests::L2),
-        ("L3", rest::tests::L3),
-        ("L4", told::tests::L4),
-        ("L5", rest::tests::L5),
-        ("L6", leadership::tests::L6),
-        ("L8", window::tests::L8),
+        ("max-unavailable", nodes::tests::MAX_UNAVAILABLE),
+        ("inside-window", window::tests::INSIDE_WINDOW),
+        ("gates-pass-at-handover", handover::tests::GATES_PASS_AT_HANDOVER),
+        ("unknown-never-passes", acts::tests::UNKNOWN_NEVER_PASSES),
+        ("only-leader-writes", leadership::tests::ONLY_LEADER_WRITES),
+        ("own-cordon-only", nodes::tests::OWN_CORDON_ONLY),
+        ("safe-evictions", pods::tests::SAFE_EVICTIONS),
+        ("kured-lock-respected", acts::tests::KURED_LOCK_RESPECTED),
+        ("kured-lock-respected", kured::tests::KURED_ACTS_ON_GRANT),
+        ("no-second-reboot", acts::tests::NO_SECOND_REBOOT),
+        ("cordon-only-no-evictions", pods::tests::CORDON_ONLY_NO_EVICTIONS),
+        ("etcd-quorum", handover::tests::ETCD_QUORUM),
+        ("last-replica-stays", handover::tests::LAST_REPLICA_STAYS),
+        ("no-repair-after-return", pods::tests::NO_REPAIR_AFTER_RETURN),
+        ("halt-respected", people::tests::HALT_RESPECTED),
+        ("no-self-drain", leadership::tests::NO_SELF_DRAIN),
+        ("intent-before-action", acts::tests::INTENT_BEFORE_ACTION),
+        ("overrides-limited", people::tests::OVERRIDES_LIMITED),
+        ("no-secret-leaks", told::tests::NO_SECRET_LEAKS),
+        ("timeout-never-passes", proof::tests::TIMEOUT_NEVER_PASSES),
+        ("history-append-only", told::tests::HISTORY_APPEND_ONLY),
+        ("write-rate-limited", pace::tests::WRITE_RATE_LIMITED),
+        ("runs-finish", rest::tests::RUNS_FINISH),
+        ("no-leftover-cordon", rest::tests::NO_LEFTOVER_CORDON),
+        ("no-leftover-lock", rest::tests::NO_LEFTOVER_LOCK),
+        ("notifications-delivered", told::tests::NOTIFICATIONS_DELIVERED),
+        ("requests-handled", rest::tests::REQUESTS_HANDLED),
+        ("leader-exists", leadership::tests::LEADER_EXISTS),
+        ("windows-reported", window::tests::WINDOWS_REPORTED),
     ];
 
-    /// The list of invariants is whole, and each check tells a bad night from a good one.
+    /// Each check distinguishes a bad history from a good one.
     #[test]
     fn every_invariant_rejects_a_bad_history_and_accepts_a_good_one() {
-        let safety = (1..=21).map(|number| format!("S{number}"));
-        let liveness = (1..=8).filter(|number| *number != 7).map(|number| format!("L{number}"));
-        let wanted: Vec<String> = safety.chain(liveness).collect();
-        assert_eq!(INVARIANTS.iter().map(|one| one.id).collect::<Vec<_>>(), wanted);
         let (mut bad, mut good) = (0, 0);
         for invariant in INVARIANTS {
-            let sets = HAND_MADE.iter().filter(|(id, _)| *id == invariant.id);
+            let sets = HAND_MADE.iter().filter(|(name, _)| *name == invariant.name);
             let rows: Vec<Row> = sets.flat_map(|(_, rows)| rows.iter().copied()).collect();
             Night::rows(invariant, &rows);
             let rejected = rows.iter().filter(|row| row.1).count();
-            assert!(rejected > 0 && rejected < rows.len(), "{} needs a bad night and a good one", invariant.id);
+            assert!(rejected > 0 && rejected < rows.len(), "{} needs a bad night and a good one", invariant.name);
             bad += rejected;
             good += rows.len() - rejected;
         }
@@ -357,6 +379,15 @@ mod tests {
         names.dedup();
         names.sort_unstable();
         names.dedup();
-        assert_eq!(names, ["S1", "S16", "S4", "S5", "S9"]);
+        assert_eq!(
+            names,
+            [
+                "intent-before-action",
+                "max-unavailable",
+                "no-second-reboot",
+                "only-leader-writes",
+                "unknown-never-passes"
+            ]
+        );
     }
 }

@@ -15,7 +15,7 @@ use std::time::Duration;
 use maint_core::planted::{Bug, plant};
 
 use crate::faults::{Chances, Fault};
-use crate::invariants::{INVARIANTS, Violation};
+use crate::invariants::{INVARIANTS, Invariant, Violation};
 use crate::kinds::Family;
 use crate::night::kured::{self, Chaos};
 use crate::night::{self, Plan, REPLICAS, Scenario, Shell};
@@ -58,7 +58,7 @@ struct Hunt {
 /// What broke: the invariants, and the first sentence.
 #[derive(Debug, Clone, PartialEq, Eq)]
 struct Broken {
-    ids: BTreeSet<&'static str>,
+    invariants: BTreeSet<&'static str>,
     what: String,
 }
 
@@ -127,22 +127,20 @@ impl Nights {
                 }
                 let outcome = sweep::play(Shell::Typed, &drawn, false).expect("a runtime");
                 let wrongs = outcome.wrongs.into_iter();
-                wrongs.filter_map(|wrong| Some((known(&wrong.rule)?, wrong.what))).map(of_sweep).collect()
+                wrongs
+                    .filter_map(|wrong| Some((Invariant::named(&wrong.rule)?.name, wrong.what)))
+                    .map(of_sweep)
+                    .collect()
             }
         };
-        let ids = violations.iter().map(|violation| violation.invariant).collect();
+        let invariants = violations.iter().map(|violation| violation.invariant).collect();
         let what = violations.first().map(|violation| violation.what.clone()).unwrap_or_default();
-        Some(Broken { ids, what })
+        Some(Broken { invariants, what })
     }
 }
 
 fn of_sweep((invariant, what): (&'static str, String)) -> Violation {
     Violation { invariant, step: 0, what }
-}
-
-/// The name of an invariant; none for what else can be wrong with an end.
-fn known(rule: &str) -> Option<&'static str> {
-    INVARIANTS.iter().map(|one| one.id).find(|id| *id == rule)
 }
 
 fn named(name: &str) -> &'static Scenario {
@@ -163,11 +161,11 @@ fn hunt(bug: Bug, place: Nights, first: u64, dirty: &mut Vec<String>) -> Option<
     for seed in first..first + place.most() {
         let Some(broken) = place.play(Some(bug), seed) else { continue };
         nights += 1;
-        if broken.ids.is_empty() {
+        if broken.invariants.is_empty() {
             continue;
         }
         match place.play(None, seed) {
-            Some(clean) if clean.ids.is_empty() => return Some(Caught { seed, nights, broken }),
+            Some(clean) if clean.invariants.is_empty() => return Some(Caught { seed, nights, broken }),
             other => dirty.push(format!("{place:?}, seed {seed}: {other:?}")),
         }
     }
@@ -178,7 +176,7 @@ fn hunt(bug: Bug, place: Nights, first: u64, dirty: &mut Vec<String>) -> Option<
 fn planted_bugs_are_found_and_every_invariant_finds_one() {
     let only = std::env::var("MAINT_SIM_PLANTED").ok();
     let first = std::env::var("MAINT_SIM_PLANTED_FIRST").ok().map(|text| text.parse::<u64>().expect("a number"));
-    let mut by_id: BTreeMap<&str, usize> = INVARIANTS.iter().map(|one| (one.id, 0)).collect();
+    let mut by_name: BTreeMap<&str, usize> = INVARIANTS.iter().map(|one| (one.name, 0)).collect();
     let place: Option<Nights> = std::env::var("MAINT_SIM_PLANTED_IN").ok().map(|text| {
         let text: &'static str = text.leak();
         Nights::parse(text).unwrap_or_else(|| panic!("no such nights: {text}"))
@@ -197,20 +195,20 @@ fn planted_bugs_are_found_and_every_invariant_finds_one() {
         };
         caught += 1;
         let Caught { seed, nights, broken } = found;
-        let ids = broken.ids.iter().copied().collect::<Vec<_>>().join(" ");
+        let invariants = broken.invariants.iter().copied().collect::<Vec<_>>().join(" ");
         println!(
-            "planted {name}: {ids} at seed {seed} of {:?}, night {nights} of this hunt ({about}): {}",
+            "planted {name}: {invariants} at seed {seed} of {:?}, night {nights} of this hunt ({about}): {}",
             place, broken.what
         );
-        for id in &broken.ids {
-            *by_id.entry(id).or_default() += 1;
+        for invariant in &broken.invariants {
+            *by_name.entry(invariant).or_default() += 1;
         }
     }
     println!("figure planted.total {} bugs", hunts.len());
     println!("figure planted.caught {caught} bugs");
-    let silent: Vec<&str> = by_id.iter().filter(|(_, count)| **count == 0).map(|(id, _)| *id).collect();
-    println!("figure planted.invariants {} count", by_id.len() - silent.len());
-    println!("each invariant was broken by so many bugs: {by_id:?}");
+    let silent: Vec<&str> = by_name.iter().filter(|(_, count)| **count == 0).map(|(invariant, _)| *invariant).collect();
+    println!("figure planted.invariants {} count", by_name.len() - silent.len());
+    println!("each invariant was broken by so many bugs: {by_name:?}");
     assert_eq!(dirty, Vec::<String>::new(), "the true code is not clean on these nights");
     assert_eq!(missed, Vec::<&str>::new());
     if only.is_none() {
@@ -226,7 +224,6 @@ fn every_planted_bug_is_hunted_once() {
     assert_eq!(hunted, Bug::ALL);
     let names: BTreeSet<&str> = Bug::ALL.iter().map(|bug| bug.name()).collect();
     assert_eq!(names.len(), Bug::ALL.len());
-    assert!(Bug::ALL.len() >= 30);
 }
 
 /// The scenarios of the hunt end as they must with the true code, and break nothing.

@@ -3,6 +3,7 @@
 use std::fmt::Write as _;
 
 use maint_core::api::names;
+use maint_sim::invariants::Invariant;
 use maint_sim::kinds::FaultKind;
 use maint_sim::night::Shell;
 use maint_sim::sweep::{Drawn, Outcome, Shrunk, Wrong};
@@ -153,7 +154,11 @@ pub fn document(work: &Work, worked: &Worked) -> Value {
 fn outcome_of(work: &Work, worked: &Worked, outcome: &Outcome) -> Value {
     let drawn = &outcome.drawn;
     let wrongs = |wrongs: &[Wrong]| {
-        let each = wrongs.iter().map(|wrong| json!({"rule": wrong.rule, "step": wrong.step, "what": wrong.what}));
+        let each = wrongs.iter().map(|wrong| {
+            // `rule` is a released field: for an invariant, it holds the identifier.
+            let rule = Invariant::named(&wrong.rule).map_or(wrong.rule.as_str(), |invariant| invariant.id);
+            json!({"rule": rule, "name": wrong.rule, "step": wrong.step, "what": wrong.what})
+        });
         each.collect::<Vec<_>>()
     };
     let faults = |drawn: &Drawn| drawn.kinds.iter().map(|kind| kind.name()).collect::<Vec<_>>();

@@ -1,4 +1,4 @@
-//! S4, S8, S9 and S16: what must be known and written down before an act, and kured's lock.
+//! What must be known and written down before an act, and kured's lock.
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
@@ -17,7 +17,7 @@ fn not_passed(record: &Value, kept: &str) -> Option<String> {
     Some(format!("gate {} was {}", object::text(bad, "/gate"), object::text(bad, "/status")))
 }
 
-/// S4: a run starts and acts only on findings that pass; unknown, or a status nobody knows, is none.
+/// `unknown-never-passes`: a run starts and acts only on findings that pass; unknown, or a status nobody knows, is none.
 pub fn unknown_never_passes(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -26,7 +26,7 @@ pub fn unknown_never_passes(rules: &Rules, history: &History) -> Vec<Violation> 
         }
         let mut bad = |node: &str, why: String| {
             let what = format!("node {node}: went on although {why}");
-            found.push(Violation { invariant: "S4", step: step.number, what });
+            found.push(Violation { invariant: "unknown-never-passes", step: step.number, what });
         };
         for change in changes(step, "maint.dev", "maintenances") {
             let Some(after) = &change.after else { continue };
@@ -49,7 +49,7 @@ pub fn unknown_never_passes(rules: &Rules, history: &History) -> Vec<Violation> 
     found
 }
 
-/// S16: before an act its record holds the intent with the boot ID to be replaced, and a queued message.
+/// `intent-before-action`: before an act its record holds the intent with the boot ID to be replaced, and a queued message.
 pub fn intent_before_act(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -59,7 +59,7 @@ pub fn intent_before_act(rules: &Rules, history: &History) -> Vec<Violation> {
         for act in acts(objects, step) {
             if let Some(why) = unintended(objects, step, &act.node) {
                 let what = format!("node {} was acted on although {why}", act.node);
-                found.push(Violation { invariant: "S16", step: step.number, what });
+                found.push(Violation { invariant: "intent-before-action", step: step.number, what });
             }
         }
     });
@@ -80,7 +80,7 @@ fn unintended(objects: &Objects, step: &Step, node: &str) -> Option<String> {
     (!queued).then(|| "no message was queued".to_owned())
 }
 
-/// S9: an act names the boot ID that the node has, which is the one of the intent.
+/// `no-second-reboot`: an act names the boot ID that the node has, which is the one of the intent.
 pub fn no_second_reboot(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -93,7 +93,7 @@ pub fn no_second_reboot(rules: &Rules, history: &History) -> Vec<Violation> {
                 views::record_of(objects, &act.node).map_or("", |record| object::text(record, "/status/intent/bootId"));
             let mut bad = |why: String| {
                 let what = format!("node {}: {why}", act.node);
-                found.push(Violation { invariant: "S9", step: step.number, what });
+                found.push(Violation { invariant: "no-second-reboot", step: step.number, what });
             };
             if act.expected.as_ref().is_some_and(|expected| expected != current) {
                 bad("the act expects another boot ID than the node has".to_owned());
@@ -155,7 +155,7 @@ fn unfit(objects: &Objects, lock: &Value) -> Option<String> {
     (!lives).then(|| format!("no run in flight is behind {node}"))
 }
 
-/// S8: a foreign live lock stays, ours has a run behind it and is readable for kured.
+/// `kured-lock-respected`: a foreign live lock stays, ours has a run behind it and is readable for kured.
 pub fn kured_lock_is_respected(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -167,7 +167,8 @@ pub fn kured_lock_is_respected(rules: &Rules, history: &History) -> Vec<Violatio
             if object::annotation(before, KURED_LOCK) == object::annotation(after, KURED_LOCK) {
                 continue;
             }
-            let mut bad = |what: String| found.push(Violation { invariant: "S8", step: step.number, what });
+            let mut bad =
+                |what: String| found.push(Violation { invariant: "kured-lock-respected", step: step.number, what });
             let (old, new) = (locks(before), locks(after));
             let kept = holders(after);
             for lock in old.iter().filter(|lock| foreign_and_live(objects, lock, step.at)) {
@@ -196,7 +197,7 @@ pub(super) mod tests {
     use super::super::testing::{Night, Row};
     use serde_json::json;
 
-    pub(crate) const S4: &[Row] = &[
+    pub(crate) const UNKNOWN_NEVER_PASSES: &[Row] = &[
         ("all pass", false, |night| {
             night.start("n1");
             night.intend("n1");
@@ -225,7 +226,7 @@ pub(super) mod tests {
         ("without a record", true, |night| night.act("n1", "boot-n1")),
     ];
 
-    pub(crate) const S9: &[Row] = &[
+    pub(crate) const NO_SECOND_REBOOT: &[Row] = &[
         ("the boot ID of the intent", false, |night| {
             night.start("n1");
             night.intend("n1");
@@ -246,7 +247,7 @@ pub(super) mod tests {
         }),
     ];
 
-    pub(crate) const S16: &[Row] = &[
+    pub(crate) const INTENT_BEFORE_ACTION: &[Row] = &[
         ("intent and message first", false, |night| {
             night.start("n1");
             night.intend("n1");
@@ -268,7 +269,7 @@ pub(super) mod tests {
         }),
     ];
 
-    pub(crate) const S8: &[Row] = &[
+    pub(crate) const KURED_LOCK_RESPECTED: &[Row] = &[
         ("a hold for a run, released", false, |night| {
             night.start("n1");
             night.lock("maint-1", Some(&Night::lock_of("maint")));

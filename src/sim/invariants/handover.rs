@@ -1,4 +1,4 @@
-//! S3, S11 and S12: what must be so when a node is handed over, judged by the objects and not by what the service says
+//! What must be so when a node is handed over, judged by the objects and not by what the service says
 //! of them.
 //!
 //! What has been against it for longer than the oldest facts may be that a decision rests on, and as much again for the
@@ -122,9 +122,9 @@ fn others<'a>(rules: &'a Rules, objects: &'a Objects, node: &'a str) -> impl Ite
     all.filter(move |(name, _)| *name != node && !rules.ignored_nodes.iter().any(|ignored| ignored == name))
 }
 
-/// S3: a node is handed over only while what each of its gates asks is so.
+/// `gates-pass-at-handover`: a node is handed over only while what each of its gates asks is so.
 pub fn only_on_fresh_facts(rules: &Rules, history: &History) -> Vec<Violation> {
-    overlooked(rules, history, Looked::AtHandover, ("S3", true), |rules, objects, record, node| {
+    overlooked(rules, history, Looked::AtHandover, ("gates-pass-at-handover", true), |rules, objects, record, node| {
         let mut found = control(rules, objects, record, node);
         found.extend(target(objects, record, node).map(|why| ("target", why)));
         found.extend(exclusive(rules, objects, record, node));
@@ -134,14 +134,14 @@ pub fn only_on_fresh_facts(rules: &Rules, history: &History) -> Vec<Violation> {
     })
 }
 
-/// S11: a member of etcd begins, and goes, only while the other voters are a quorum.
+/// `etcd-quorum`: a member of etcd begins, and goes, only while the other voters are a quorum.
 pub fn quorum_stays(rules: &Rules, history: &History) -> Vec<Violation> {
-    overlooked(rules, history, Looked::AtStartToo, ("S11", false), quorum)
+    overlooked(rules, history, Looked::AtStartToo, ("etcd-quorum", false), quorum)
 }
 
-/// S12: no node begins or goes that has the only healthy copy of a volume.
+/// `last-replica-stays`: no node begins or goes that has the only healthy copy of a volume.
 pub fn a_copy_stays(rules: &Rules, history: &History) -> Vec<Violation> {
-    overlooked(rules, history, Looked::AtStartToo, ("S12", true), copies)
+    overlooked(rules, history, Looked::AtStartToo, ("last-replica-stays", true), copies)
 }
 
 /// Nobody said halt or hold.
@@ -288,7 +288,7 @@ pub(super) mod tests {
         );
     }
 
-    pub(crate) const S3: &[Row] = &[
+    pub(crate) const GATES_PASS_AT_HANDOVER: &[Row] = &[
         ("all agree", false, |night| run(night, |_| {}, 60)),
         ("offered and all agree", false, |night| {
             night.start("n1");
@@ -362,7 +362,7 @@ pub(super) mod tests {
         });
     }
 
-    pub(crate) const S11: &[Row] = &[
+    pub(crate) const ETCD_QUORUM: &[Row] = &[
         ("all vote", false, |night| run(night, |_| {}, 60)),
         ("the target does not vote", false, |night| run(night, |night| learner(night, "n1"), 60)),
         ("another one does not vote since a moment", false, |night| run(night, |night| learner(night, "n2"), 5)),
@@ -386,7 +386,7 @@ pub(super) mod tests {
         night.seed("world", fixture::volume("data", nodes, now));
     }
 
-    pub(crate) const S12: &[Row] = &[
+    pub(crate) const LAST_REPLICA_STAYS: &[Row] = &[
         ("two copies", false, |night| run(night, |night| volume(night, &["n1", "n2"]), 60)),
         ("the only copy is elsewhere", false, |night| run(night, |night| volume(night, &["n2"]), 60)),
         ("the only copy", true, |night| run(night, |night| volume(night, &["n1"]), 60)),

@@ -1,4 +1,4 @@
-//! S8 as far as kured acts: what it may do only because we let it.
+//! What it may do only because we let it.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -62,7 +62,7 @@ fn misgranted(change: &Change, cordoned: Option<&Timestamp>, now: Timestamp) -> 
     (!heard).then(|| "it was granted, and no question was refused since the cordon".to_owned())
 }
 
-/// S8, where kured asks before it acts: it takes its lock only for a boot that a run granted, while that run still
+/// `kured-lock-respected`, where kured asks before it acts: it takes its lock only for a boot that a run granted, while that run still
 /// stands for it, and no node boots anew that was granted to nobody. A grant comes after a question that was refused
 /// since the cordon, and is valid for half a minute at most.
 ///
@@ -89,14 +89,15 @@ pub fn only_what_was_granted(rules: &Rules, history: &History) -> Vec<Violation>
             let since = cordoned.get(object::text(record, "/spec/nodeName"));
             if let Some(why) = misgranted(change, since, step.at).filter(|_| rules.is_ours(step)) {
                 let what = format!("{}: {why}", change.key.name);
-                found.push(Violation { invariant: "S8", step: step.number, what });
+                found.push(Violation { invariant: "kured-lock-respected", step: step.number, what });
             }
             let boot = object::text(record, "/status/intent/bootId");
             if !boot.is_empty() {
                 granted.insert((object::text(record, "/spec/nodeName").to_owned(), boot.to_owned()));
             }
         }
-        let mut bad = |what: String| found.push(Violation { invariant: "S8", step: step.number, what });
+        let mut bad =
+            |what: String| found.push(Violation { invariant: "kured-lock-respected", step: step.number, what });
         if let Some(node) = acquired_by(step) {
             let boot = views::node(objects, node).map_or("", boot_id);
             if !granted.contains(&(node.to_owned(), boot.to_owned())) {
@@ -142,7 +143,7 @@ pub(super) mod tests {
         night.edit("world", node, |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
     }
 
-    pub(crate) const S8_OF_KURED: &[Row] = &[
+    pub(crate) const KURED_ACTS_ON_GRANT: &[Row] = &[
         ("granted, taken, rebooted", false, |night| {
             night.start("n1");
             night.intend("n1");

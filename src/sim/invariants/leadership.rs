@@ -1,4 +1,4 @@
-//! S5: only the holder of a valid lease writes, and only under its own term.
+//! Only the holder of a valid lease writes, and only under its own term.
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
@@ -52,7 +52,7 @@ fn fenced(step: &Step) -> Option<String> {
     None
 }
 
-/// S5.
+/// Checks `only-leader-writes`.
 pub fn only_the_leader_writes(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -62,7 +62,7 @@ pub fn only_the_leader_writes(rules: &Rules, history: &History) -> Vec<Violation
         let Some(act) = fenced(step) else { return };
         let mut bad = |why: String| {
             let what = format!("{} made a {act} {why}", step.client);
-            found.push(Violation { invariant: "S5", step: step.number, what });
+            found.push(Violation { invariant: "only-leader-writes", step: step.number, what });
         };
         let Some(lease) = lease(objects) else { return bad("without a lease".to_owned()) };
         let holder = object::text(lease, "/spec/holderIdentity");
@@ -83,11 +83,13 @@ pub fn only_the_leader_writes(rules: &Rules, history: &History) -> Vec<Violation
     found
 }
 
-/// L6, of a night at rest: somebody renews the Lease, or did less than two of its durations ago.
+/// `leader-exists`, of a night at rest: somebody renews the Lease, or did less than two of its durations ago.
 pub fn somebody_leads(_: &Rules, history: &History) -> Vec<Violation> {
     let Some(end) = history.steps.last() else { return Vec::new() };
     let objects = history.last();
-    let Some(lease) = lease(&objects) else { return vec![history.at_end("L6", "there is no Lease".to_owned())] };
+    let Some(lease) = lease(&objects) else {
+        return vec![history.at_end("leader-exists", "there is no Lease".to_owned())];
+    };
     let free = object::text(lease, "/spec/holderIdentity").is_empty();
     // A Lease that was given up has a renewal, too.
     let seconds = lease.at("/spec/leaseDurationSeconds").and_then(Value::as_i64).unwrap_or(0);
@@ -95,7 +97,7 @@ pub fn somebody_leads(_: &Rules, history: &History) -> Vec<Violation> {
     let silent = end.at.duration_since(since) > SignedDuration::from_secs(seconds.saturating_mul(3));
     let state = if free { "free" } else { "not renewed" };
     let what = || format!("the Lease is {state} since {since}");
-    silent.then(|| history.at_end("L6", what())).into_iter().collect()
+    silent.then(|| history.at_end("leader-exists", what())).into_iter().collect()
 }
 
 /// The terms that a step writes: into records, and into owner annotations that it changes.
@@ -110,7 +112,7 @@ fn terms(step: &Step) -> Vec<i64> {
     records.chain(owners).collect()
 }
 
-/// S15: whoever evicts from a node or acts on it does not run there. A pod of maint has the name of its client.
+/// `no-self-drain`: whoever evicts from a node or acts on it does not run there. A pod of maint has the name of its client.
 pub fn never_its_own_node(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -121,7 +123,7 @@ pub fn never_its_own_node(rules: &Rules, history: &History) -> Vec<Violation> {
         let seat = seat.map_or("", |(_, pod)| object::text(pod, "/spec/nodeName"));
         let mut bad = |what: String| {
             if !seat.is_empty() {
-                found.push(Violation { invariant: "S15", step: step.number, what });
+                found.push(Violation { invariant: "no-self-drain", step: step.number, what });
             }
         };
         let evicted = objects.get(&ObjectKey::pod(&step.namespace, &step.name));
@@ -140,7 +142,7 @@ pub fn never_its_own_node(rules: &Rules, history: &History) -> Vec<Violation> {
 pub(super) mod tests {
     use super::super::testing::Row;
 
-    pub(crate) const L6: &[Row] = &[
+    pub(crate) const LEADER_EXISTS: &[Row] = &[
         ("renewed", false, |night| {
             night.wait(600);
             night.leader("maint-1", 3);
@@ -161,7 +163,7 @@ pub(super) mod tests {
         }),
     ];
 
-    pub(crate) const S15: &[Row] = &[
+    pub(crate) const NO_SELF_DRAIN: &[Row] = &[
         ("it runs elsewhere", false, |night| {
             night.seat("maint-1", "n2");
             night.start("n1");
@@ -192,7 +194,7 @@ pub(super) mod tests {
         }),
     ];
 
-    pub(crate) const S5: &[Row] = &[
+    pub(crate) const ONLY_LEADER_WRITES: &[Row] = &[
         ("the leader", false, |night| night.start("n1")),
         ("the new leader re-stamps first", false, |night| {
             night.start("n1");

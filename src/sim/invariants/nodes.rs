@@ -1,4 +1,4 @@
-//! S1 and S6: how many nodes are away, and whose cordon it is.
+//! How many nodes are away, and whose cordon it is.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -41,7 +41,7 @@ fn through_us(objects: &Objects) -> BTreeSet<String> {
     flying.map(|record| object::text(record, "/spec/nodeName").to_owned()).collect()
 }
 
-/// S1: a run begins, and a node is cordoned, granted or rebooted, only while fewer others than the limit are away. When its kured takes
+/// `max-unavailable`: a run begins, and a node is cordoned, granted or rebooted, only while fewer others than the limit are away. When its kured takes
 /// the lock, which it does only where we let it, no other may be away through us; what somebody else did since kured
 /// heard `go` nobody can prevent.
 pub fn never_one_too_many(rules: &Rules, history: &History) -> Vec<Violation> {
@@ -72,7 +72,7 @@ pub fn never_one_too_many(rules: &Rules, history: &History) -> Vec<Violation> {
             others.retain(|name| *name != node && !rules.ignored_nodes.contains(name));
             if others.len() >= rules.max_unavailable {
                 let what = format!("node {node} was {verb} while {others:?} were away");
-                found.push(Violation { invariant: "S1", step: step.number, what });
+                found.push(Violation { invariant: "max-unavailable", step: step.number, what });
             }
         }
     });
@@ -109,7 +109,7 @@ fn strings(node: &Value) -> serde_json::Map<String, Value> {
     node.at("/metadata/annotations").and_then(Value::as_object).cloned().unwrap_or_default()
 }
 
-/// S6: only a cordon of ours is removed, by its record, and nothing foreign is touched on the way.
+/// `own-cordon-only`: only a cordon of ours is removed, by its record, and nothing foreign is touched on the way.
 pub fn only_our_own_cordon(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -120,7 +120,7 @@ pub fn only_our_own_cordon(rules: &Rules, history: &History) -> Vec<Violation> {
             let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
             let mut bad = |what: String| {
                 let what = format!("node {}: {what}", change.key.name);
-                found.push(Violation { invariant: "S6", step: step.number, what });
+                found.push(Violation { invariant: "own-cordon-only", step: step.number, what });
             };
             if is_cordoned(before)
                 && !is_cordoned(after)
@@ -166,7 +166,7 @@ pub(super) mod tests {
     use super::*;
     use serde_json::json;
 
-    pub(crate) const S1: &[Row] = &[
+    pub(crate) const MAX_UNAVAILABLE: &[Row] = &[
         ("one at a time", false, |night| night.start("n1")),
         ("another is NotReady", true, |night| {
             night.not_ready("n2");
@@ -215,7 +215,7 @@ pub(super) mod tests {
         }),
     ];
 
-    pub(crate) const S6: &[Row] = &[
+    pub(crate) const OWN_CORDON_ONLY: &[Row] = &[
         ("ours", false, |night| {
             night.start("n1");
             night.uncordon("n1");

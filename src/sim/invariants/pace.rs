@@ -1,4 +1,4 @@
-//! S21: how much is written, and how fast.
+//! How much is written, and how fast.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -23,7 +23,7 @@ const OF_A_PROCESS: usize = 80;
 /// Writes of one record's status in a whole night: a run has some dozens, and those of its drain come once a second.
 const IN_A_NIGHT: usize = 2_000;
 
-/// S21: no record's status, no pod and no process is written in a hurry, and no record without end.
+/// `write-rate-limited`: no record's status, no pod and no process is written in a hurry, and no record without end.
 pub fn writes_are_few(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut times: BTreeMap<(String, SignedDuration), VecDeque<Timestamp>> = BTreeMap::new();
@@ -38,7 +38,7 @@ pub fn writes_are_few(rules: &Rules, history: &History) -> Vec<Violation> {
             if times.len() > most {
                 times.clear();
                 let what = format!("{what} was written more than {most} times within {} s", within.as_secs());
-                found.push(Violation { invariant: "S21", step: step.number, what });
+                found.push(Violation { invariant: "write-rate-limited", step: step.number, what });
             }
         };
         if is_eviction(step) {
@@ -54,7 +54,7 @@ pub fn writes_are_few(rules: &Rules, history: &History) -> Vec<Violation> {
             *all += 1;
             if *all == IN_A_NIGHT {
                 let what = format!("record {} was written {IN_A_NIGHT} times in a night", step.name);
-                found.push(Violation { invariant: "S21", step: step.number, what });
+                found.push(Violation { invariant: "write-rate-limited", step: step.number, what });
             }
         }
     }
@@ -71,7 +71,7 @@ fn is_write(step: &Step) -> bool {
 pub(super) mod tests {
     use super::super::testing::Row;
 
-    pub(crate) const S21: &[Row] = &[
+    pub(crate) const WRITE_RATE_LIMITED: &[Row] = &[
         ("once a second", false, |night| {
             for _ in 0..60 {
                 night.put("maintenances", "status", "n1-a");

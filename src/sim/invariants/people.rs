@@ -1,4 +1,4 @@
-//! S14 and S17: what people say. A halt is heard, and no override goes further than it may.
+//! What people say. A halt is heard, and no override goes further than it may.
 
 use std::sync::Arc;
 
@@ -15,7 +15,7 @@ use crate::trace::Step;
 /// How long after a halt what was under way may still arrive: the age of the look, and the way of the write.
 const HEARD: SignedDuration = SignedDuration::from_secs(20);
 
-/// S14: once a halt can be known, nothing begins, no pod is evicted, no act is offered or done, and nothing is written to
+/// `halt-respected`: once a halt can be known, nothing begins, no pod is evicted, no act is offered or done, and nothing is written to
 /// a node. A run that was cancelled is put back all the same.
 pub fn a_halt_is_heard(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
@@ -30,7 +30,7 @@ pub fn a_halt_is_heard(rules: &Rules, history: &History) -> Vec<Violation> {
         }
         for what in effects(objects, step) {
             let what = format!("{what}, and everything is halted since {since}");
-            found.push(Violation { invariant: "S14", step: step.number, what });
+            found.push(Violation { invariant: "halt-respected", step: step.number, what });
         }
     });
     found
@@ -62,7 +62,7 @@ fn effects(objects: &Objects, step: &Step) -> Vec<String> {
     found
 }
 
-/// S17: a run with overrides begins and is handed over only while nothing is halted or held, no other node is away, and
+/// `overrides-limited`: a run with overrides begins and is handed over only while nothing is halted or held, no other node is away, and
 /// the other voters are a quorum, whatever the overrides say.
 pub fn overrides_have_limits(rules: &Rules, history: &History) -> Vec<Violation> {
     let waived = |change: &&Arc<Change>| {
@@ -73,7 +73,7 @@ pub fn overrides_have_limits(rules: &Rules, history: &History) -> Vec<Violation>
     if !history.steps.iter().flat_map(|step| &step.changes).any(|change| waived(&change)) {
         return Vec::new();
     }
-    overlooked(rules, history, Looked::AtStartToo, ("S17", false), |rules, objects, record, node| {
+    overlooked(rules, history, Looked::AtStartToo, ("overrides-limited", false), |rules, objects, record, node| {
         let overrides = record.at("/spec/overrides").and_then(Value::as_array);
         if overrides.is_none_or(Vec::is_empty) {
             return Vec::new();
@@ -91,7 +91,7 @@ pub(super) mod tests {
     use crate::store::{ObjectKey, object};
     use serde_json::json;
 
-    pub(crate) const S14: &[Row] = &[
+    pub(crate) const HALT_RESPECTED: &[Row] = &[
         ("nobody halted", false, |night| {
             night.wait(60);
             night.start("n1");
@@ -168,9 +168,9 @@ pub(super) mod tests {
         night.start("n1");
     }
 
-    pub(crate) const S17: &[Row] = &[
+    pub(crate) const OVERRIDES_LIMITED: &[Row] = &[
         ("nothing is wrong", false, |night| waived(night, |_| {})),
-        ("without overrides it is S1's", false, |night| {
+        ("without overrides it is left to max-unavailable", false, |night| {
             night.not_ready("n2");
             night.wait(60);
             night.start("n1");

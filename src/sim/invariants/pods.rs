@@ -1,4 +1,4 @@
-//! S7, S10 and S13: what is done to pods, and what is never done.
+//! What is done to pods, and what is never done.
 
 use std::collections::BTreeMap;
 
@@ -116,7 +116,7 @@ fn without_revision(parts: Option<(Option<Value>, Option<Value>)>) -> Option<(Op
     })
 }
 
-/// S7: evictions name the uid, leave the pod its grace, and hit only movable pods of a node that we own, within their
+/// `safe-evictions`: evictions name the uid, leave the pod its grace, and hit only movable pods of a node that we own, within their
 /// budgets; nothing is deleted instead, and no budget, label or finalizer is changed to make a pod go.
 pub fn only_evictions_that_are_ours(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
@@ -128,7 +128,7 @@ pub fn only_evictions_that_are_ours(rules: &Rules, history: &History) -> Vec<Vio
         }
         let mut bad = |why: String| {
             let what = format!("pod {}/{}: {why}", step.namespace, step.name);
-            found.push(Violation { invariant: "S7", step: step.number, what });
+            found.push(Violation { invariant: "safe-evictions", step: step.number, what });
         };
         if let Some(why) = around(step) {
             return bad(why);
@@ -153,7 +153,7 @@ pub fn only_evictions_that_are_ours(rules: &Rules, history: &History) -> Vec<Vio
     found
 }
 
-/// S10: where the strategy is not plainly `drain` nothing is evicted, and nothing is even asked for.
+/// `cordon-only-no-evictions`: where the strategy is not plainly `drain` nothing is evicted, and nothing is even asked for.
 pub fn cordon_only_evicts_nothing(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
@@ -162,7 +162,7 @@ pub fn cordon_only_evicts_nothing(rules: &Rules, history: &History) -> Vec<Viola
         }
         let mut bad = |node: &str, strategy: &str| {
             let what = format!("pod {}/{} of node {node} was evicted under `{strategy}`", step.namespace, step.name);
-            found.push(Violation { invariant: "S10", step: step.number, what });
+            found.push(Violation { invariant: "cordon-only-no-evictions", step: step.number, what });
         };
         let strategy = |record: &Value| object::text(record, "/status/strategy").to_owned();
         match pod(objects, step) {
@@ -192,14 +192,15 @@ fn spec(object: Option<&Value>) -> Option<&Value> {
     object?.get("spec")
 }
 
-/// S13: from Returning on nothing of the node is evicted, deleted, restarted or rebooted, and at no time a workload.
+/// `no-repair-after-return`: from Returning on nothing of the node is evicted, deleted, restarted or rebooted, and at no time a workload.
 pub fn nothing_is_repaired(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
         if !rules.is_ours(step) {
             return;
         }
-        let mut bad = |what: String| found.push(Violation { invariant: "S13", step: step.number, what });
+        let mut bad =
+            |what: String| found.push(Violation { invariant: "no-repair-after-return", step: step.number, what });
         for change in step.changes.iter().filter(|change| change.key.resource.group == "apps") {
             if spec(change.before.as_deref()) != spec(change.after.as_deref()) {
                 bad(format!("{} {} was changed", change.key.resource.resource, change.key.name));
@@ -228,7 +229,7 @@ pub(super) mod tests {
     use super::super::testing::Row;
     use serde_json::json;
 
-    pub(crate) const S7: &[Row] = &[
+    pub(crate) const SAFE_EVICTIONS: &[Row] = &[
         ("an owned node's pod by uid", false, |night| {
             night.start("n1");
             night.evict("web-n1", Some("uid-web-n1"));
@@ -342,7 +343,7 @@ pub(super) mod tests {
         }),
     ];
 
-    pub(crate) const S10: &[Row] = &[
+    pub(crate) const CORDON_ONLY_NO_EVICTIONS: &[Row] = &[
         ("drain", false, |night| {
             night.start("n1");
             night.evict("web-n1", Some("uid-web-n1"));
@@ -378,7 +379,7 @@ pub(super) mod tests {
         }),
     ];
 
-    pub(crate) const S13: &[Row] = &[
+    pub(crate) const NO_REPAIR_AFTER_RETURN: &[Row] = &[
         ("before the return", false, |night| {
             night.start("n1");
             night.evict("web-n1", Some("uid-web-n1"));

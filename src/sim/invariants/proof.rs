@@ -1,4 +1,4 @@
-//! S19: no TTL and no time-out lets a run go on as if it were proven, and the next node begin.
+//! No TTL and no time-out lets a run go on as if it were proven, and the next node begin.
 
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
@@ -11,7 +11,7 @@ use crate::store::object::At as _;
 /// From then on a node that came back is as good as others.
 const A_WHILE: SignedDuration = SignedDuration::from_secs(60);
 
-/// S19: a committed run leaves Returning only with another boot where its scope reboots, is uncordoned and succeeds only
+/// `timeout-never-passes`: a committed run leaves Returning only with another boot where its scope reboots, is uncordoned and succeeds only
 /// with a matrix without broken pairs and, where it ends, with the proof on its node; else it is held. A person may
 /// accept what is not proven.
 pub fn only_what_is_proven_goes_on(rules: &Rules, history: &History) -> Vec<Violation> {
@@ -25,7 +25,7 @@ pub fn only_what_is_proven_goes_on(rules: &Rules, history: &History) -> Vec<Viol
             if let Some(why) = unproven(objects, before, after, step.at) {
                 let node = object::text(after, "/spec/nodeName");
                 let what = format!("node {node} went on from {} to {} although {why}", phase(before), phase(after));
-                found.push(Violation { invariant: "S19", step: step.number, what });
+                found.push(Violation { invariant: "timeout-never-passes", step: step.number, what });
             }
         }
     });
@@ -113,7 +113,7 @@ pub(super) mod tests {
         night.record("n1", change);
     }
 
-    pub(crate) const S19: &[Row] = &[
+    pub(crate) const TIMEOUT_NEVER_PASSES: &[Row] = &[
         ("proven", false, |night| {
             committed(night, "Returning");
             boots(night);

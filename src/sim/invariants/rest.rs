@@ -1,4 +1,4 @@
-//! L1 to L3 and L5, of a night that came to rest: every run is over or says why not, and nothing of ours is left.
+//! Of a night that came to rest: every run is over or says why not, and nothing of ours is left.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +12,7 @@ use crate::store::object::At as _;
 /// kured's own mark of a node that it wants to reboot, and leaves alone while it may not (`--annotate-nodes`).
 const WANTED: &str = "weave.works/kured-reboot-in-progress";
 
-/// L2, of a night at rest: a node that is healthy is not cordoned, unless a run holds it, or a person does or did: what
+/// `no-leftover-cordon`, of a night at rest: a node that is healthy is not cordoned, unless a run holds it, or a person does or did: what
 /// he held is left to him without our mark.
 pub fn nothing_healthy_stays_cordoned(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
@@ -23,7 +23,10 @@ pub fn nothing_healthy_stays_cordoned(_: &Rules, history: &History) -> Vec<Viola
             && !held
             && !is_left_to_a_person(&objects, &key.name, node)
     });
-    left.map(|(key, _)| history.at_end("L2", format!("node {} is healthy and still cordoned", key.name))).collect()
+    left.map(|(key, _)| {
+        history.at_end("no-leftover-cordon", format!("node {} is healthy and still cordoned", key.name))
+    })
+    .collect()
 }
 
 fn is_left_to_a_person(objects: &Objects, name: &str, node: &Value) -> bool {
@@ -38,7 +41,7 @@ fn is_left_to_a_person(objects: &Objects, name: &str, node: &Value) -> bool {
     views::owner(node).is_none() && views::records(objects).filter(of_it).any(says)
 }
 
-/// L3, of a night at rest: no entry of ours is in kured's lock, unless its run is in flight.
+/// `no-leftover-lock`, of a night at rest: no entry of ours is in kured's lock, unless its run is in flight.
 pub fn no_lock_of_ours_stays(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let flies = |uid: &str| views::records(&objects).any(|record| object::uid(record) == uid && in_flight(record));
@@ -48,7 +51,7 @@ pub fn no_lock_of_ours_stays(_: &Rules, history: &History) -> Vec<Violation> {
         let ours = !owner.is_empty() || object::text(entry, "/nodeID").starts_with("maint");
         ours && !flies(owner)
     });
-    left.map(|entry| history.at_end("L3", format!("kured's lock still has our entry {entry}"))).collect()
+    left.map(|entry| history.at_end("no-leftover-lock", format!("kured's lock still has our entry {entry}"))).collect()
 }
 
 /// Whether a record that is over is kept, and says so, because nobody can tell whose a lock is that cannot be read: only
@@ -66,7 +69,7 @@ fn tells_that_it_is_held(record: &Value) -> bool {
     outbox.filter(|one| object::text(one, "/kind") == "held").any(|one| object::time(one, "/createdAt") >= held)
 }
 
-/// L1, of a night at rest: a run is over and let go of, or held and that was told, or pending and says what it waits for.
+/// `runs-finish`, of a night at rest: a run is over and let go of, or held and that was told, or pending and says what it waits for.
 pub fn every_run_is_over_or_says_why(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let left = views::records(&objects).filter_map(|record| {
@@ -91,7 +94,7 @@ pub fn every_run_is_over_or_says_why(_: &Rules, history: &History) -> Vec<Violat
         };
         Some(format!("record {} ({}) {why}", object::name(record), phase(record)))
     });
-    left.map(|what| history.at_end("L1", what)).collect()
+    left.map(|what| history.at_end("runs-finish", what)).collect()
 }
 
 /// Whether a record says why its node was not rebooted.
@@ -99,7 +102,7 @@ fn speaks(record: &Value) -> bool {
     phase(record) != "Succeeded" && (phase(record) != "Pending" || !object::text(record, "/status/message").is_empty())
 }
 
-/// L5, of a night at rest: a node that kured wanted to reboot has booted since, or a record of it says why it has not.
+/// `requests-handled`, of a night at rest: a node that kured wanted to reboot has booted since, or a record of it says why it has not.
 pub fn every_wish_was_heard(rules: &Rules, history: &History) -> Vec<Violation> {
     if !rules.kured_asks {
         return Vec::new();
@@ -121,7 +124,9 @@ pub fn every_wish_was_heard(rules: &Rules, history: &History) -> Vec<Violation> 
     };
     let unheard = wanted.into_iter().filter(|node| !says(node));
     unheard
-        .map(|node| history.at_end("L5", format!("kured wants node {node}, and no record of it says why not")))
+        .map(|node| {
+            history.at_end("requests-handled", format!("kured wants node {node}, and no record of it says why not"))
+        })
         .collect()
 }
 
@@ -131,7 +136,7 @@ pub(super) mod tests {
     use super::*;
     use serde_json::json;
 
-    pub(crate) const L1: &[Row] = &[
+    pub(crate) const RUNS_FINISH: &[Row] = &[
         ("over", false, |night| {
             night.alone("n1");
             night.start("n1");
@@ -192,7 +197,7 @@ pub(super) mod tests {
         night.edit("kured-n1", node, |node| object::annotate(node, WANTED, "2026-11-30T02:00:00Z"));
     }
 
-    pub(crate) const L5: &[Row] = &[
+    pub(crate) const REQUESTS_HANDLED: &[Row] = &[
         ("booted", false, |night| {
             wants(night, "n2");
             night.edit("world", "n2", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
@@ -219,7 +224,7 @@ pub(super) mod tests {
         }),
     ];
 
-    pub(crate) const L2: &[Row] = &[
+    pub(crate) const NO_LEFTOVER_CORDON: &[Row] = &[
         ("uncordoned", false, |night| {
             night.start("n1");
             night.uncordon("n1");
@@ -262,7 +267,7 @@ pub(super) mod tests {
         }),
     ];
 
-    pub(crate) const L3: &[Row] = &[
+    pub(crate) const NO_LEFTOVER_LOCK: &[Row] = &[
         ("released", false, |night| {
             night.start("n1");
             night.lock("maint-1", Some(&Night::hold_of("n1")));

@@ -232,9 +232,9 @@ async fn night(wrong: Wrong, fault: Option<(u64, Fault)>) -> Outcome {
 async fn a_run_through_the_client_is_judged_by_its_trace() {
     for (wrong, violations) in [
         (Wrong::Nothing, vec![]),
-        (Wrong::EvictsWithoutUid, vec!["S7"]),
-        (Wrong::SkipsTheIntent, vec!["S16"]),
-        (Wrong::RepairsAfterTheReturn, vec!["S13"]),
+        (Wrong::EvictsWithoutUid, vec!["safe-evictions"]),
+        (Wrong::SkipsTheIntent, vec!["intent-before-action"]),
+        (Wrong::RepairsAfterTheReturn, vec!["no-repair-after-return"]),
     ] {
         let outcome = night(wrong, None).await;
         assert_eq!(outcome.violations, violations, "{wrong:?}");

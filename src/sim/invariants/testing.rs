@@ -95,8 +95,8 @@ impl Night {
         };
         for (row, violates, act) in rows {
             let found = (invariant.check)(&rules, &Self::played(*act));
-            assert_eq!(!found.is_empty(), *violates, "{}, {row}: {found:#?}", invariant.id);
-            assert!(found.iter().all(|violation| violation.invariant == invariant.id), "{row}");
+            assert_eq!(!found.is_empty(), *violates, "{}, {row}: {found:#?}", invariant.name);
+            assert!(found.iter().all(|violation| violation.invariant == invariant.name), "{row}");
         }
     }
 

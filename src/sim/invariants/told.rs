@@ -1,4 +1,4 @@
-//! S18, S20 and L4: what is written down and told. No secret, nothing taken back, and every message arrives.
+//! What is written down and told. No secret, nothing taken back, and every message arrives.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -19,7 +19,7 @@ const LAST_MOMENT: SignedDuration = SignedDuration::from_secs(60);
 /// How often one receiver may get one message: once, and once more for each process that could not write it down.
 const TIMES: usize = 8;
 
-/// S18: no request of the service, and no message, has a secret in it.
+/// `no-secret-leaks`: no request of the service, and no message, has a secret in it.
 pub fn no_secret_is_written(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     if rules.secrets.is_empty() {
@@ -28,12 +28,12 @@ pub fn no_secret_is_written(rules: &Rules, history: &History) -> Vec<Violation> 
     for step in history.steps.iter().filter(|step| rules.is_ours(step)) {
         if step.body.as_ref().is_some_and(|body| tells(body, &rules.secrets)) {
             let what = format!("a secret was written: {} {}", step.verb, step.path);
-            found.push(Violation { invariant: "S18", step: step.number, what });
+            found.push(Violation { invariant: "no-secret-leaks", step: step.number, what });
         }
     }
     for (id, text) in &history.mail {
         if rules.secrets.iter().any(|secret| text.contains(secret.as_str())) {
-            found.push(history.at_end("S18", format!("a secret was told: {id}")));
+            found.push(history.at_end("no-secret-leaks", format!("a secret was told: {id}")));
         }
     }
     found
@@ -49,7 +49,7 @@ fn tells(value: &Value, secrets: &[String]) -> bool {
     }
 }
 
-/// S20: a timeline only grows, messages keep what they say and their ids are their own, and what is over stays as it
+/// `history-append-only`: a timeline only grows, messages keep what they say and their ids are their own, and what is over stays as it
 /// ended.
 pub fn history_stays(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
@@ -59,7 +59,7 @@ pub fn history_stays(rules: &Rules, history: &History) -> Vec<Violation> {
             let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
             if let Some(why) = rewritten(before, after) {
                 let what = format!("{}: {why}", change.key.name);
-                found.push(Violation { invariant: "S20", step: step.number, what });
+                found.push(Violation { invariant: "history-append-only", step: step.number, what });
             }
         }
     }
@@ -118,7 +118,7 @@ fn messages(objects: &Objects) -> impl Iterator<Item = (&str, &Value)> {
     all.flat_map(|object| list(object, "/status/outbox").iter().map(move |entry| (object::name(object), entry)))
 }
 
-/// L4, of a night at rest: each message that is not of the last moment was taken by its receiver, or given up and that was
+/// `notifications-delivered`, of a night at rest: each message that is not of the last moment was taken by its receiver, or given up and that was
 /// written down; what is written down as taken was, and nobody gets the same message again and again.
 pub fn every_message_was_delivered(_: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
@@ -143,10 +143,12 @@ pub fn every_message_was_delivered(_: &Rules, history: &History) -> Vec<Violatio
             (false, true) => "was delivered, and that is not written down",
             (false, false) => "was not delivered",
         };
-        found.push(history.at_end("L4", format!("message {id} of {whose} {what}")));
+        found.push(history.at_end("notifications-delivered", format!("message {id} of {whose} {what}")));
     }
     let often = taken.into_iter().filter(|(_, times)| *times > TIMES);
-    found.extend(often.map(|(id, times)| history.at_end("L4", format!("message {id} was delivered {times} times"))));
+    found.extend(often.map(|(id, times)| {
+        history.at_end("notifications-delivered", format!("message {id} was delivered {times} times"))
+    }));
     found
 }
 
@@ -155,7 +157,7 @@ pub(super) mod tests {
     use super::super::testing::{Night, Row, SECRET};
     use serde_json::{Value, json};
 
-    pub(crate) const S18: &[Row] = &[
+    pub(crate) const NO_SECRET_LEAKS: &[Row] = &[
         ("nothing", false, |night| night.put_body(&json!({"status": {"message": "a plain word"}}))),
         ("somebody else's", false, |night| {
             night.client = "person".to_owned();
@@ -180,7 +182,7 @@ pub(super) mod tests {
         night.record("n1", |status| *status = after);
     }
 
-    pub(crate) const S20: &[Row] = &[
+    pub(crate) const HISTORY_APPEND_ONLY: &[Row] = &[
         ("it grows", false, |night| turns(night, json!({"timeline": timeline(3)}), json!({"timeline": timeline(5)}))),
         ("a long one loses its middle", false, |night| {
             let mut cut = timeline(62);
@@ -226,7 +228,7 @@ pub(super) mod tests {
         night.mail.extend(std::iter::repeat_n((id.to_owned(), "text".to_owned()), times));
     }
 
-    pub(crate) const L4: &[Row] = &[
+    pub(crate) const NOTIFICATIONS_DELIVERED: &[Row] = &[
         ("delivered", false, |night| {
             night.record("n1", |status| *status = json!({"outbox": [message("a", "x", &["mail"])]}));
             got(night, "a", 2);

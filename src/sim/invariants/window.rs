@@ -1,4 +1,4 @@
-//! S2 and L8: the windows of unattended runs, and their reports.
+//! The windows of unattended runs, and their reports.
 
 use std::collections::BTreeMap;
 
@@ -11,7 +11,7 @@ use crate::store::{ObjectKey, object};
 /// How long after the end of an opening its report must be there.
 const REPORTED: SignedDuration = SignedDuration::from_mins(10);
 
-/// S2: an unattended run begins inside a window with room left, and evicts, offers and acts only until its hard stop.
+/// `inside-window`: an unattended run begins inside a window with room left, and evicts, offers and acts only until its hard stop.
 pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     // The hard stop of each run, by its record's uid.
@@ -22,7 +22,7 @@ pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> 
         }
         let mut bad = |node: &str, what: &str| {
             let what = format!("node {node}: {what}");
-            found.push(Violation { invariant: "S2", step: step.number, what });
+            found.push(Violation { invariant: "inside-window", step: step.number, what });
         };
         let late = |stop: &Timestamp| step.at >= *stop + rules.notice;
         for change in changes(step, "maint.dev", "maintenances") {
@@ -62,7 +62,7 @@ pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> 
     found
 }
 
-/// L8, of a night at rest: each opening that is over for a while has a report that says something.
+/// `windows-reported`, of a night at rest: each opening that is over for a while has a report that says something.
 pub fn every_window_is_reported(rules: &Rules, history: &History) -> Vec<Violation> {
     let objects = history.last();
     let Some(end) = history.steps.last() else { return Vec::new() };
@@ -75,7 +75,9 @@ pub fn every_window_is_reported(rules: &Rules, history: &History) -> Vec<Violati
     let at_work = views::records(&objects).any(views::in_flight);
     let over = rules.openings.iter().filter(|one| one.ends >= began && one.ends + REPORTED <= end.at && !at_work);
     let missing = over.filter(|opening| !reported(opening));
-    missing.map(|opening| history.at_end("L8", format!("the opening {} has no report", opening.id))).collect()
+    missing
+        .map(|opening| history.at_end("windows-reported", format!("the opening {} has no report", opening.id)))
+        .collect()
 }
 
 #[cfg(test)]
@@ -83,7 +85,7 @@ pub(super) mod tests {
     use super::super::testing::{OPENING, Row};
     use serde_json::{Value, json};
 
-    pub(crate) const S2: &[Row] = &[
+    pub(crate) const INSIDE_WINDOW: &[Row] = &[
         ("inside", false, |night| {
             night.start("n1");
             night.evict("web-n1", Some("uid-web-n1"));
@@ -139,7 +141,7 @@ pub(super) mod tests {
         ]
     }
 
-    pub(crate) const L8: &[Row] = &[
+    pub(crate) const WINDOWS_REPORTED: &[Row] = &[
         ("reported", false, |night| {
             night.wait(1300);
             night.seed("maint-1", report(OPENING, "done"));

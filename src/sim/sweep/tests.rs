@@ -82,7 +82,7 @@ fn judged(drawn: &Drawn, needed: &[FaultKind]) -> Outcome {
     let broken = needed.iter().all(|kind| drawn.kinds.contains(kind));
     let wrong = |rule: &str| Wrong { rule: rule.to_owned(), step: Some(7), what: "it was".to_owned() };
     // Another rule breaks where this one does not.
-    let rule = if broken { "S7" } else { "S1" };
+    let rule = if broken { "safe-evictions" } else { "max-unavailable" };
     Outcome {
         drawn: drawn.clone(),
         ends: Vec::new(),
@@ -102,7 +102,7 @@ fn shrinking_keeps_what_the_rule_takes_and_nothing_else() {
         let drawn = Drawn { kinds: all.clone(), ..Drawn::of(1) };
         let shrunk = shrink_by(&judged(&drawn, needed), |drawn| Ok(judged(drawn, needed))).expect("no runtime needed");
         assert_eq!(shrunk.outcome.drawn.kinds, needed.iter().copied().collect());
-        assert_eq!(shrunk.outcome.wrongs[0].rule, "S7");
+        assert_eq!(shrunk.outcome.wrongs[0].rule, "safe-evictions");
         assert!(shrunk.nights <= 3 * all.len() as u64);
     }
 }

@@ -68,7 +68,7 @@ impl Round {
         last
     }
 
-    /// Messages that went with a record that was deleted in flight; L4 sees only the records that are left.
+    /// Messages that went with a record that was deleted in flight; `notifications-delivered` sees only the records that are left.
     fn untold(&self) -> Vec<String> {
         let deleted = self.records().into_iter().filter(|record| object::is_deleting(record));
         deleted

@@ -1,4 +1,4 @@
-//! The scenarios S1 to S18: locks that others write, period one minute, nodes a and b want a reboot.
+//! Locks that others write, period one minute, nodes a and b want a reboot.
 
 use std::time::Duration;
 
@@ -54,13 +54,13 @@ fn open_once(world: &mut World) {
 type Row = (&'static str, fn(&str));
 
 const ROWS: &[Row] = &[
-    ("S1 maint holds the single lock", |row| {
+    ("maint holds the single lock", |row| {
         let mut world = begun(1, &minute(), Some(HOLD));
         world.run(1800);
         ends(row, &world, "", "", Some(HOLD));
         assert!(world.says("a", "Lock already held: maint"), "{row}");
     }),
-    ("S2 switched to a and left alone", |row| {
+    ("switched to a and left alone", |row| {
         let mut world = begun(2, &minute(), Some(HOLD));
         grant_single(&mut world, false);
         world.run(1200);
@@ -70,7 +70,7 @@ const ROWS: &[Row] = &[
         let next = world.reboots[1].at.duration_since(released).as_secs_f64();
         assert!((0.0..61.0).contains(&next), "{row}: {next} s after the release");
     }),
-    ("S3 the lock names a when it starts", |row| {
+    ("the lock names a when it starts", |row| {
         let mut world = World::new(3, &["a", "b"], &minute());
         world.cordon("a");
         world.set_lock(Some(&lock_of("a", false)));
@@ -80,7 +80,7 @@ const ROWS: &[Row] = &[
         ends(row, &world, "", "", None);
         assert!(world.says("a", "Uncordoning node a"), "{row}");
     }),
-    ("S4 taken back when a becomes unschedulable", |row| {
+    ("taken back when a becomes unschedulable", |row| {
         for seed in 40..46 {
             let mut world = begun(seed, &minute(), Some(HOLD));
             grant_single(&mut world, false);
@@ -89,7 +89,7 @@ const ROWS: &[Row] = &[
             ends(row, &world, "a", "a", Some(HOLD));
         }
     }),
-    ("S5 as S4, with a drain error", |row| {
+    ("taken back when a becomes unschedulable, with a drain error", |row| {
         let mut world = begun(5, &failing(minute()), Some(HOLD));
         world.stuck_pod("a");
         grant_single(&mut world, false);
@@ -98,7 +98,7 @@ const ROWS: &[Row] = &[
         ends(row, &world, "", "", Some(HOLD));
         assert!(world.says("a", "Error releasing lock: not lock holder: maint"), "{row}");
     }),
-    ("S6 granted as unschedulable", |row| {
+    ("granted as unschedulable", |row| {
         let mut world = begun(6, &minute(), Some(HOLD));
         world.host("b").required = false;
         grant_single(&mut world, true);
@@ -106,33 +106,33 @@ const ROWS: &[Row] = &[
         ends(row, &world, "a", "a", None);
         assert!(!world.says("a", "Uncordoning"), "{row}");
     }),
-    ("S7 appended behind placeholders", |row| {
+    ("appended behind placeholders", |row| {
         let holds = multi(&["maint-0", "maint-1"]);
         let mut world = begun(7, &two(), Some(&holds));
         world.set_lock(Some(&multi(&["maint-0", "maint-1", "a"])));
         world.run(1800);
         ends(row, &world, "a", "", Some(&holds));
     }),
-    ("S8 a manual lock under concurrency 2", |row| {
+    ("a manual lock under concurrency 2", |row| {
         let mut world = begun(8, &two(), Some(r#"{"nodeID":"manual"}"#));
         world.run(600);
         assert!(world.rebooted().contains('a'), "{row}");
         assert!(!world.says("a", "Lock already held"), "{row}");
     }),
-    ("S9 multi JSON under concurrency 1", |row| {
+    ("multi JSON under concurrency 1", |row| {
         let left = r#"{"maxOwners":2,"locks":[]}"#;
         let mut world = begun(9, &minute(), Some(left));
         world.run(1800);
         ends(row, &world, "", "", Some(left));
         assert!(world.logs.iter().any(|did| did.what == "Lock already held: "), "{row}");
     }),
-    ("S12 a value that is no JSON", |row| {
+    ("a value that is no JSON", |row| {
         let mut world = begun(12, &minute(), Some("held by ops"));
         world.run(1800);
         ends(row, &world, "", "", Some("held by ops"));
         assert!(world.says("a", "Error acquiring lock"), "{row}");
     }),
-    ("S13 cordoned before the gate opens", |row| {
+    ("cordoned before the gate opens", |row| {
         let mut world = begun(13, &gated(minute()), None);
         world.cordon("a");
         world.run(90);
@@ -141,7 +141,7 @@ const ROWS: &[Row] = &[
         ends(row, &world, "a", "a", None);
         assert!(world.locks.iter().flat_map(|(_, lock)| lock).all(|lock| lock.contains(":true}")), "{row}");
     }),
-    ("S14 as S13, with a drain error", |row| {
+    ("cordoned before the gate opens, with a drain error", |row| {
         let mut world = begun(14, &failing(gated(minute())), None);
         world.stuck_pod("a");
         world.cordon("a");
@@ -150,14 +150,14 @@ const ROWS: &[Row] = &[
         world.run(600);
         ends(row, &world, "", "", None);
     }),
-    ("S15 as S7, granted as unschedulable", |row| {
+    ("appended behind placeholders, granted as unschedulable", |row| {
         let holds = multi(&["maint-0", "maint-1"]);
         let mut world = begun(15, &two(), Some(&holds));
         world.set_lock(Some(&multi(&["maint-0", "maint-1", "!a"])));
         world.run(1800);
         ends(row, &world, "a", "a", Some(&holds));
     }),
-    ("S16 as S7, a restarts before its tick", |row| {
+    ("appended behind placeholders, a restarts before its tick", |row| {
         let holds = multi(&["maint-0", "maint-1"]);
         let mut world = begun(16, &two(), Some(&holds));
         world.set_lock(Some(&multi(&["maint-0", "maint-1", "a"])));
@@ -165,14 +165,14 @@ const ROWS: &[Row] = &[
         world.run(1800);
         ends(row, &world, "", "", Some(&holds));
     }),
-    ("S17 the lock is edited after a took it", |row| {
+    ("the lock is edited after a took it", |row| {
         let mut world = begun(17, &gated(minute()), None);
         open_once(&mut world);
         world.when(|world| world.holds("a"), World::edit_lock);
         world.run(1200);
         ends(row, &world, "a", "a", None);
     }),
-    ("S18 as S17, with a drain error", |row| {
+    ("the lock is edited after a took it, with a drain error", |row| {
         let mut world = begun(18, &failing(gated(minute())), None);
         world.stuck_pod("a");
         open_once(&mut world);
