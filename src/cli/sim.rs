@@ -8,7 +8,7 @@ mod work;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use maint_engine::client::install_crypto_provider;
-use maint_sim::kinds::Family;
+use maint_sim::faults::Family;
 use maint_sim::night::Shell;
 use maint_sim::sweep::{self, Drawn};
 

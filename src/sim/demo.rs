@@ -24,7 +24,7 @@ pub use narrator::{Line, Voice};
 pub use stories::{STORIES, Story};
 
 use crate::clock::sleep;
-use crate::night::kured::{KuredNight, NODES, Scene, Setup};
+use crate::night::kured::{KuredEnd, KuredNight, NODES, Scene};
 use crate::night::{Plan, Shell};
 use crate::store::ObjectKey;
 use crate::store::http::Inner;
@@ -98,7 +98,7 @@ impl<'a> Demo<'a> {
     /// in, and when the story is over the cluster's clock catches up with the machine's.
     #[must_use]
     pub fn new(story: &'a Story, begin: Timestamp, pace: Pace, door: Option<&'a Door>) -> Self {
-        let mut setup: Setup<'_> = story.scenario.setup();
+        let mut setup = story.scenario.setup(&plan());
         setup.begin = begin;
         setup.settings.windows = story.windows(begin);
         // For people who ask for a reboot themselves: kured's double has no sentinel that a pod could make.
@@ -108,8 +108,8 @@ impl<'a> Demo<'a> {
             setup.settings.control_plane.api_server_port = door.port();
             let prepare = setup.prepare;
             setup.prepare = Box::new(move |inner, now| {
-                move_in(inner, &door.addresses());
                 prepare(inner, now);
+                move_in(inner, &door.addresses());
             });
         }
         let scene = Scene::new(Shell::Api, setup, &plan());
@@ -140,13 +140,13 @@ impl<'a> Demo<'a> {
             biased;
             () = self.pacer.run() => {}
             result = door => result?,
-            () = self.scene.live(script) => {}
+            () = self.scene.stage.drive(script) => {}
         }
         ended
     }
 
     async fn tell(&self, audience: &mut impl Audience) -> io::Result<Outcome> {
-        let opening = self.scene.open(&plan());
+        let baseline = self.scene.stage.start();
         let teller = RefCell::new(Teller { audience, narrator: Narrator::default(), cursor: 0, told: Vec::new() });
         let limit = self.begin + self.story.lasts() + AFTER_THE_STORY;
         let left = limit.duration_since(self.now());
@@ -158,10 +158,10 @@ impl<'a> Demo<'a> {
         };
         let mut teller = teller.into_inner();
         teller.look(&self.scene)?;
-        let night = self.scene.conclude(opening, at_rest);
+        let night = self.scene.stage.finish(baseline, at_rest, |history| KuredEnd::of(&self.scene, history));
         let mut differences = self.story.scenario.differences(&night);
         differences.extend(self.story.untold(&teller.told));
-        let report = night.reports.first().cloned();
+        let report = night.end.reports.first().cloned();
         let outcome = Outcome { differences, report, at: self.now(), night };
         if self.door.is_some() {
             // Nobody reads the trace any more.

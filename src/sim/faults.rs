@@ -1,5 +1,7 @@
 //! Faults on requests: by script for the k-th write of a client, or by chance from a seed.
 
+mod catalog;
+
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,7 +9,8 @@ use std::time::Duration;
 use maint_engine::runtime::Pause;
 use tokio::sync::Notify;
 
-use crate::kinds::FaultKind;
+pub use catalog::{Class, Family, FaultKind};
+
 use crate::random::Random;
 
 /// What happens to a request.
@@ -35,100 +38,78 @@ pub enum Fault {
     Delay(Duration),
 }
 
-/// How likely each fault is, in a thousand requests; 0 is off. Stops are for writes only and for scripts.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Chances {
-    /// 409 on a write.
-    pub conflict: u32,
-    /// 429 with Retry-After.
-    pub throttled: u32,
-    /// 500.
-    pub internal: u32,
-    /// 503.
-    pub unavailable: u32,
-    /// 504.
-    pub timeout: u32,
-    /// [`Fault::LoseRequest`]
-    pub lose_request: u32,
-    /// [`Fault::LoseAnswer`]
-    pub lose_answer: u32,
-    /// [`Fault::HangBefore`]
-    pub hang_before: u32,
-    /// [`Fault::HangAfter`]
-    pub hang_after: u32,
-    /// A delay of up to five seconds.
-    pub delay: u32,
+/// The effect of each request fault, in the order of the random draws. The duration of a delay is drawn separately.
+const ON_REQUESTS: [(FaultKind, Fault); 10] = [
+    (FaultKind::Conflict, Fault::Refuse(409)),
+    (FaultKind::Throttled, Fault::Refuse(429)),
+    (FaultKind::Internal, Fault::Refuse(500)),
+    (FaultKind::Unavailable, Fault::Refuse(503)),
+    (FaultKind::GatewayTimeout, Fault::Refuse(504)),
+    (FaultKind::LostRequest, Fault::LoseRequest),
+    (FaultKind::LostAnswer, Fault::LoseAnswer),
+    (FaultKind::HangBefore, Fault::HangBefore),
+    (FaultKind::HangAfter, Fault::HangAfter),
+    (FaultKind::Delay, Fault::Delay(Duration::ZERO)),
+];
+
+/// The same for the faults that affect only evictions.
+const ON_EVICTIONS: [(FaultKind, Fault); 7] = [
+    (FaultKind::EvictionThrottled, Fault::Refuse(429)),
+    (FaultKind::EvictionTimeout, Fault::Refuse(504)),
+    (FaultKind::EvictionConflict, Fault::Refuse(409)),
+    (FaultKind::EvictionLostAnswer, Fault::LoseAnswer),
+    (FaultKind::EvictionHangAfter, Fault::HangAfter),
+    (FaultKind::EvictionHangBefore, Fault::HangBefore),
+    (FaultKind::EvictionDelay, Fault::Delay(Duration::ZERO)),
+];
+
+impl FaultKind {
+    /// The kind under which a request fault is counted.
+    fn of_request(fault: Fault) -> Option<Self> {
+        match fault {
+            Fault::StopBefore | Fault::StopUnanswered | Fault::StopAnswered => Some(Self::KillReplica),
+            Fault::Freeze => Some(Self::FreezeReplica),
+            Fault::Delay(_) => Some(Self::Delay),
+            _ => ON_REQUESTS.iter().find(|(_, effect)| *effect == fault).map(|(kind, _)| *kind),
+        }
+    }
 }
+
+/// The probability of each request fault, per thousand requests.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct Chances(BTreeMap<FaultKind, u32>);
 
 impl Chances {
-    /// Each kind by a draw of its own, conflicts so many times as often as it says.
-    pub fn drawn(conflicts: u32, mut often: impl FnMut() -> u32) -> Self {
-        Self {
-            conflict: often() * conflicts,
-            throttled: often(),
-            internal: often(),
-            unavailable: often(),
-            timeout: often(),
-            lose_request: often(),
-            lose_answer: often(),
-            hang_before: often() / 2,
-            hang_after: often() / 2,
-            delay: often(),
-        }
+    /// Enables the given faults. A probability of 0 leaves a fault disabled.
+    pub fn of(chances: impl IntoIterator<Item = (FaultKind, u32)>) -> Self {
+        Self(chances.into_iter().filter(|(_, chance)| *chance > 0).collect())
     }
 
-    /// Only the kinds that are meant.
-    #[must_use]
-    pub fn only(self, is_meant: impl Fn(FaultKind) -> bool) -> Self {
-        let keep = |kind, chance| if is_meant(kind) { chance } else { 0 };
-        Self {
-            conflict: keep(FaultKind::Conflict, self.conflict),
-            throttled: keep(FaultKind::Throttled, self.throttled),
-            internal: keep(FaultKind::Internal, self.internal),
-            unavailable: keep(FaultKind::Unavailable, self.unavailable),
-            timeout: keep(FaultKind::GatewayTimeout, self.timeout),
-            lose_request: keep(FaultKind::LostRequest, self.lose_request),
-            lose_answer: keep(FaultKind::LostAnswer, self.lose_answer),
-            hang_before: keep(FaultKind::HangBefore, self.hang_before),
-            hang_after: keep(FaultKind::HangAfter, self.hang_after),
-            delay: keep(FaultKind::Delay, self.delay),
-        }
+    /// Draws a probability for each fault of ordinary requests. Conflicts are multiplied by `conflicts`, hangs halved.
+    pub fn drawn(conflicts: u32, mut draw: impl FnMut() -> u32) -> Self {
+        Self::of(ON_REQUESTS.map(|(kind, _)| match kind {
+            FaultKind::Conflict => (kind, draw() * conflicts),
+            FaultKind::HangBefore | FaultKind::HangAfter => (kind, draw() / 2),
+            _ => (kind, draw()),
+        }))
     }
-}
 
-/// How likely each fault is in a thousand evictions, beside what befalls every request.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct EvictionChances {
-    /// 429 with Retry-After and without a budget's cause.
-    pub throttled: u32,
-    /// 504: others wrote the budget at the same time, again and again.
-    pub timeout: u32,
-    /// 409.
-    pub conflict: u32,
-    /// [`Fault::LoseAnswer`]
-    pub lose_answer: u32,
-    /// [`Fault::HangAfter`]
-    pub hang_after: u32,
-    /// [`Fault::HangBefore`]
-    pub hang_before: u32,
-    /// A delay of up to five seconds.
-    pub delay: u32,
-}
+    /// Draws a probability for each eviction fault.
+    pub fn drawn_for_evictions(mut draw: impl FnMut(FaultKind) -> u32) -> Self {
+        Self::of(ON_EVICTIONS.map(|(kind, _)| (kind, draw(kind))))
+    }
 
-impl EvictionChances {
-    /// Only the kinds that are meant.
+    /// Keeps only the selected faults.
     #[must_use]
-    pub fn only(self, is_meant: impl Fn(FaultKind) -> bool) -> Self {
-        let keep = |kind, chance| if is_meant(kind) { chance } else { 0 };
-        Self {
-            throttled: keep(FaultKind::EvictionThrottled, self.throttled),
-            timeout: keep(FaultKind::EvictionTimeout, self.timeout),
-            conflict: keep(FaultKind::EvictionConflict, self.conflict),
-            lose_answer: keep(FaultKind::EvictionLostAnswer, self.lose_answer),
-            hang_after: keep(FaultKind::EvictionHangAfter, self.hang_after),
-            hang_before: keep(FaultKind::EvictionHangBefore, self.hang_before),
-            delay: keep(FaultKind::EvictionDelay, self.delay),
-        }
+    pub fn only(mut self, is_selected: impl Fn(FaultKind) -> bool) -> Self {
+        self.0.retain(|kind, _| is_selected(*kind));
+        self
+    }
+
+    /// The probability of one fault.
+    #[must_use]
+    pub fn get(&self, kind: FaultKind) -> u32 {
+        self.0.get(&kind).copied().unwrap_or(0)
     }
 }
 
@@ -140,7 +121,7 @@ const SERVICE: &str = "maint-";
 pub struct Faults {
     random: Random,
     chances: Chances,
-    evictions: EvictionChances,
+    evictions: Chances,
     clients: BTreeSet<String>,
     script: BTreeMap<(String, u64), Fault>,
     writes: BTreeMap<String, u64>,
@@ -164,7 +145,7 @@ impl Faults {
         Self {
             random: Random::new(seed),
             chances,
-            evictions: EvictionChances::default(),
+            evictions: Chances::default(),
             clients: clients.iter().map(|client| (*client).to_owned()).collect(),
             script: BTreeMap::new(),
             writes: BTreeMap::new(),
@@ -182,36 +163,27 @@ impl Faults {
     }
 
     /// The chances of evictions.
-    pub const fn on_evictions(&mut self, chances: EvictionChances) {
+    pub fn on_evictions(&mut self, chances: Chances) {
         self.evictions = chances;
     }
 
     /// What happens to the next eviction of a client, beside what befalls every request.
     pub fn next_eviction(&mut self, client: &str) -> Option<Fault> {
         // Where there is no chance none is drawn: a night without them stays what it was.
-        if self.evictions == EvictionChances::default() || !self.clients.contains(client) {
+        if self.evictions == Chances::default() || !self.clients.contains(client) {
             return None;
         }
-        let chances = self.evictions;
-        let table = [
-            (chances.throttled, Fault::Refuse(429)),
-            (chances.timeout, Fault::Refuse(504)),
-            (chances.conflict, Fault::Refuse(409)),
-            (chances.lose_answer, Fault::LoseAnswer),
-            (chances.hang_after, Fault::HangAfter),
-            (chances.hang_before, Fault::HangBefore),
-            (chances.delay, Fault::Delay(Duration::from_millis(1 + self.random.below(5000)))),
-        ];
-        let drawn = table.into_iter().find(|(per_mille, _)| self.random.chance(*per_mille))?.1;
+        let delay = self.draw_delay();
+        let (kind, drawn) = ON_EVICTIONS.into_iter().find(|(kind, _)| self.random.chance(self.evictions.get(*kind)))?;
         *self.hits.entry("on-an-eviction").or_insert(0) += 1;
-        self.received(client, FaultKind::of_eviction(drawn));
-        Some(self.hit(drawn))
+        self.received(client, Some(kind));
+        Some(self.hit(if matches!(drawn, Fault::Delay(_)) { delay } else { drawn }))
     }
 
     /// Switches chance off: the time after which everything must heal.
     pub fn heal(&mut self) {
         self.chances = Chances::default();
-        self.evictions = EvictionChances::default();
+        self.evictions = Chances::default();
         self.script.clear();
     }
 
@@ -245,7 +217,7 @@ impl Faults {
         }
     }
 
-    fn befalls(&mut self, client: &str, fault: Fault) -> Fault {
+    fn record(&mut self, client: &str, fault: Fault) -> Fault {
         self.received(client, FaultKind::of_request(fault));
         self.hit(fault)
     }
@@ -284,7 +256,7 @@ impl Faults {
     /// What happens to the next request of a client.
     pub fn next(&mut self, client: &str, mutating: bool) -> Option<Fault> {
         if self.dying.remove(client) {
-            return Some(self.befalls(client, Fault::StopBefore));
+            return Some(self.record(client, Fault::StopBefore));
         }
         if mutating {
             let count = self.writes.entry(client.to_owned()).or_insert(0);
@@ -294,36 +266,24 @@ impl Faults {
                 if fault == Fault::StopAnswered {
                     self.dying.insert(client.to_owned());
                 }
-                return Some(self.befalls(client, fault));
+                return Some(self.record(client, fault));
             }
         }
         if !self.clients.contains(client) {
             return None;
         }
         let drawn = self.draw(mutating)?;
-        Some(self.befalls(client, drawn))
+        Some(self.record(client, drawn))
     }
 
     fn draw(&mut self, mutating: bool) -> Option<Fault> {
-        let chances = self.chances;
-        let table = [
-            (if mutating { chances.conflict } else { 0 }, Fault::Refuse(409)),
-            (chances.throttled, Fault::Refuse(429)),
-            (chances.internal, Fault::Refuse(500)),
-            (chances.unavailable, Fault::Refuse(503)),
-            (chances.timeout, Fault::Refuse(504)),
-            (chances.lose_request, Fault::LoseRequest),
-            (chances.lose_answer, Fault::LoseAnswer),
-            (chances.hang_before, Fault::HangBefore),
-            (chances.hang_after, Fault::HangAfter),
-        ];
-        for (per_mille, fault) in table {
-            if self.random.chance(per_mille) {
-                return Some(fault);
-            }
-        }
-        let late = self.random.chance(chances.delay);
-        late.then(|| Fault::Delay(Duration::from_millis(1 + self.random.below(5000))))
+        let chance = |kind| if kind == FaultKind::Conflict && !mutating { 0 } else { self.chances.get(kind) };
+        let (_, drawn) = ON_REQUESTS.into_iter().find(|(kind, _)| self.random.chance(chance(*kind)))?;
+        Some(if matches!(drawn, Fault::Delay(_)) { self.draw_delay() } else { drawn })
+    }
+
+    fn draw_delay(&mut self) -> Fault {
+        Fault::Delay(Duration::from_millis(1 + self.random.below(5000)))
     }
 
     fn hit(&mut self, fault: Fault) -> Fault {
@@ -375,7 +335,8 @@ mod tests {
     #[test]
     fn chance_comes_from_the_seed_and_heals() {
         let draw = |seed| {
-            let chances = Chances { conflict: 100, lose_answer: 100, delay: 100, ..Chances::default() };
+            let chances =
+                Chances::of([(FaultKind::Conflict, 100), (FaultKind::LostAnswer, 100), (FaultKind::Delay, 100)]);
             let mut faults = Faults::seeded(seed, chances, &["a"]);
             let drawn: Vec<_> = (0..100).map(|_| faults.next("a", true)).collect();
             faults.heal();

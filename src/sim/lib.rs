@@ -9,7 +9,6 @@ pub mod demo;
 pub mod doubles;
 pub mod faults;
 pub mod invariants;
-pub mod kinds;
 pub mod night;
 #[cfg(test)]
 #[cfg(feature = "planted")]

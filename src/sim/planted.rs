@@ -14,9 +14,8 @@ use std::time::Duration;
 
 use maint_core::planted::{Bug, plant};
 
-use crate::faults::{Chances, Fault};
+use crate::faults::{Chances, Family, Fault, FaultKind};
 use crate::invariants::{INVARIANTS, Invariant, Violation};
-use crate::kinds::Family;
 use crate::night::kured::{self, Chaos};
 use crate::night::{self, Plan, REPLICAS, Scenario, Shell};
 use crate::sweep::{self, Drawn};
@@ -99,27 +98,27 @@ impl Nights {
     fn play(self, bug: Option<Bug>, seed: u64) -> Option<Broken> {
         plant(bug);
         let _planted = Planted;
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-        let runtime = runtime.expect("a runtime");
         let plain = Plan { seed, ..Plan::default() };
         let violations: Vec<Violation> = match self {
-            Self::Plain(name) => runtime.block_on(night::play(Shell::Typed, named(name), &plain)).violations,
+            Self::Plain(name) => crate::sample::block_on(night::play(Shell::Typed, named(name), &plain)).violations,
             Self::Crash(name) => {
                 let plan = Plan { seed: 1, script: vec![(REPLICAS[0], seed, Fault::StopUnanswered)], ..plain };
-                runtime.block_on(night::play(Shell::Typed, named(name), &plan)).violations
+                crate::sample::block_on(night::play(Shell::Typed, named(name), &plan)).violations
             }
             Self::Slow(name) => {
-                let chances = Chances { delay: 300, ..Chances::default() };
+                let chances = Chances::of([(FaultKind::Delay, 300)]);
                 let plan = Plan { chances, chaos: Duration::from_secs(900), ..plain };
-                runtime.block_on(night::play(Shell::Typed, named(name), &plan)).violations
+                crate::sample::block_on(night::play(Shell::Typed, named(name), &plan)).violations
             }
             Self::Kured(name) => {
                 let own = scenarios::KURED.iter().find(|scenario| scenario.name == name);
                 let scenario =
                     own.or_else(|| kured::Scenario::named(name)).unwrap_or_else(|| panic!("no scenario {name}"));
-                runtime.block_on(kured::play(Shell::Typed, scenario, &plain)).violations
+                crate::sample::block_on(kured::play(Shell::Typed, scenario, &plain)).violations
             }
-            Self::KuredChance => runtime.block_on(kured::play_by_chance(Shell::Typed, &Chaos::of(seed))).violations,
+            Self::KuredChance => {
+                crate::sample::block_on(kured::play_by_chance(Shell::Typed, &Chaos::of(seed))).violations
+            }
             Self::Sweep(family) => {
                 let drawn = Drawn::of(seed);
                 if drawn.family != family {
@@ -231,12 +230,7 @@ fn every_planted_bug_is_hunted_once() {
 fn planted_nothing_the_scenarios_of_the_hunt_end_as_they_must() {
     plant(None);
     for scenario in scenarios::SCENARIOS {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-        let night = runtime.expect("a runtime").block_on(night::play(
-            Shell::Typed,
-            scenario,
-            &Plan { seed: 1, ..Plan::default() },
-        ));
+        let night = crate::sample::block_on(night::play(Shell::Typed, scenario, &Plan { seed: 1, ..Plan::default() }));
         let (name, end) = (scenario.name, &night.end);
         println!("{name}: {} virtual seconds", night.seconds);
         assert_eq!((end.phase.as_str(), end.outcome.as_str()), scenario.ends, "{name}: {}", night.story());
@@ -244,9 +238,8 @@ fn planted_nothing_the_scenarios_of_the_hunt_end_as_they_must() {
         assert_eq!(night.violations, Vec::new(), "{name}: {}", night.story());
     }
     for scenario in scenarios::KURED {
-        let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
         let plan = Plan { seed: 1, ..Plan::default() };
-        let night = runtime.expect("a runtime").block_on(kured::play(Shell::Typed, scenario, &plan));
+        let night = crate::sample::block_on(kured::play(Shell::Typed, scenario, &plan));
         let found = scenario.differences(&night);
         assert!(found.is_empty(), "{}: {found:#?}\n{}", scenario.name, night.story());
     }

@@ -9,3 +9,9 @@ pub(crate) fn is_full() -> bool {
 pub(crate) fn or_full<T>(sample: T, full: T) -> T {
     if is_full() { full } else { sample }
 }
+
+/// Runs a future on a new single-threaded runtime with paused time.
+pub fn block_on<T>(future: impl Future<Output = T>) -> T {
+    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
+    runtime.expect("a runtime").block_on(future)
+}

@@ -14,7 +14,7 @@ pub use judge::{Wrong, hot, kured_wrongs, wrongs};
 pub use shrink::{Shrunk, shrink};
 pub use tally::Tally;
 
-use crate::kinds::{Family, FaultKind};
+use crate::faults::{Family, FaultKind};
 use crate::night::kured::play_by_chance;
 use crate::night::{Night, Shell, kured, round};
 use crate::trace::Step;
@@ -52,68 +52,41 @@ pub fn play(shell: Shell, drawn: &Drawn, tell: bool) -> std::io::Result<Outcome>
     Ok(match drawn.plan() {
         Some((scenario, plan)) => {
             let night = runtime.block_on(crate::night::play(shell, scenario, &plan));
-            of_night(drawn, night, tell)
+            outcome(drawn, tell, judge::plain(&night), night.ends(), night, <Night>::story)
         }
         None if drawn.family == Family::Rounds => {
             let (shape, plan) = drawn.round();
-            of_round(drawn, runtime.block_on(round::play(shell, &shape, &plan)), tell)
+            let round = runtime.block_on(round::play(shell, &shape, &plan));
+            outcome(drawn, tell, judge::round(&round), round.ends(), round, round::Round::story)
         }
         None => {
             let night = runtime.block_on(play_by_chance(shell, &drawn.chaos()));
-            of_kured(drawn, night, tell)
+            outcome(drawn, tell, judge::kured(&night), night.ends(), night, kured::KuredNight::story)
         }
     })
 }
 
-fn of_night(drawn: &Drawn, night: Night, tell: bool) -> Outcome {
-    let wrongs = judge::plain(&night);
-    let story = story(tell, &wrongs, &night.history.steps, || night.story());
+/// Summarizes a result. The details are rendered only if they were requested or something is wrong.
+fn outcome<E>(
+    drawn: &Drawn,
+    tell: bool,
+    wrongs: Vec<Wrong>,
+    ends: Vec<String>,
+    result: Night<E>,
+    details: fn(&Night<E>) -> String,
+) -> Outcome {
+    let steps = &result.history.steps;
+    let story = (tell || !wrongs.is_empty()).then(|| format!("{}\n{}", details(&result), last_steps(steps, &wrongs)));
     Outcome {
         drawn: drawn.clone(),
-        ends: vec![format!("{} {}", night.end.phase, night.end.outcome).trim().to_owned()],
+        ends,
         wrongs,
-        hash: night.hash,
-        steps: night.history.steps.len(),
-        seconds: night.seconds,
-        hits: night.kinds,
-        story,
+        hash: result.hash,
+        steps: steps.len(),
+        seconds: result.seconds,
+        hits: result.kinds,
+        story: story.unwrap_or_default(),
     }
-}
-
-fn of_kured(drawn: &Drawn, night: kured::KuredNight, tell: bool) -> Outcome {
-    let wrongs = judge::kured(&night);
-    let story = story(tell, &wrongs, &night.history.steps, || night.story());
-    let ends = night.runs().into_iter().map(|run| format!("{} {}", run.phase, run.outcome).trim().to_owned());
-    Outcome {
-        drawn: drawn.clone(),
-        ends: ends.collect(),
-        wrongs,
-        hash: night.hash,
-        steps: night.history.steps.len(),
-        seconds: night.seconds,
-        hits: night.kinds,
-        story,
-    }
-}
-
-fn of_round(drawn: &Drawn, round: round::Round, tell: bool) -> Outcome {
-    let wrongs = judge::round(&round);
-    let story = story(tell, &wrongs, &round.history.steps, || round.story());
-    Outcome {
-        drawn: drawn.clone(),
-        ends: round.ends(),
-        wrongs,
-        hash: round.hash,
-        steps: round.history.steps.len(),
-        seconds: round.seconds,
-        hits: round.kinds,
-        story,
-    }
-}
-
-/// What a person reads of a night that he asked for, or that is bad.
-fn story(tell: bool, wrongs: &[Wrong], steps: &[Step], of_records: impl FnOnce() -> String) -> String {
-    if tell || !wrongs.is_empty() { format!("{}\n{}", of_records(), last_steps(steps, wrongs)) } else { String::new() }
 }
 
 /// What was written up to the first step that broke a rule, the last of it; nothing where none did.

@@ -3,8 +3,8 @@
 use std::fmt::Write as _;
 
 use maint_core::api::names;
+use maint_sim::faults::FaultKind;
 use maint_sim::invariants::Invariant;
-use maint_sim::kinds::FaultKind;
 use maint_sim::night::Shell;
 use maint_sim::sweep::{Drawn, Outcome, Shrunk, Wrong};
 use serde_json::{Value, json};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use maint_core::jiff::Timestamp;
 use maint_engine::runtime::Clock;
-use maint_sim::kinds::Family;
+use maint_sim::faults::Family;
 use maint_sim::night::Shell;
 use maint_sim::sweep::{self, Outcome, Shrunk, Tally};
 use tokio::sync::mpsc;

@@ -4,11 +4,11 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+use super::inject::workloads::{self, Trouble};
 use super::scenario::{Scenario, WELL};
-use super::troubles::{self, Trouble};
 use super::{Person, Stage};
 use crate::clock::sleep;
-use crate::faults::EvictionChances;
+use crate::faults::{Chances, FaultKind};
 use crate::store::http::Inner;
 
 const BACK_OUT: Scenario = Scenario {
@@ -94,24 +94,24 @@ async fn slowly(stage: &Stage) {
 async fn leaving(stage: &Stage) {
     drain(stage).await;
     stage.until_phase(&["Draining"]).await;
-    stage.with(|_, inner, now| troubles::leave(inner, now));
+    stage.with(|_, inner, now| workloads::leave(inner, now));
     sleep(Duration::from_secs(30)).await;
-    stage.with(|_, inner, now| troubles::relent(inner, now));
+    stage.with(|_, inner, now| workloads::relent(inner, now));
 }
 
 /// Every eviction meets this for so long from the beginning of the drain.
-async fn under(stage: &Stage, chances: EvictionChances, seconds: u64) {
+async fn under(stage: &Stage, chances: Chances, seconds: u64) {
     stage.cluster.lock().faults.on_evictions(chances);
     drain(stage).await;
     stage.until_phase(&["Draining"]).await;
     sleep(Duration::from_secs(seconds)).await;
-    stage.cluster.lock().faults.on_evictions(EvictionChances::default());
+    stage.cluster.lock().faults.on_evictions(Chances::default());
 }
 
 async fn throttled(stage: &Stage) {
-    under(stage, EvictionChances { throttled: 1000, ..EvictionChances::default() }, 15).await;
+    under(stage, Chances::of([(FaultKind::EvictionThrottled, 1000)]), 15).await;
 }
 
 async fn lost_answers(stage: &Stage) {
-    under(stage, EvictionChances { hang_after: 1000, ..EvictionChances::default() }, 60).await;
+    under(stage, Chances::of([(FaultKind::EvictionHangAfter, 1000)]), 60).await;
 }

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use maint_core::api::record::Maintenance;
+use maint_core::api::record::{Maintenance, MaintenanceStatus};
 use serde_json::Value;
 
-use super::{RECORD, TARGET, evicted};
+use super::kured::record_key;
+use super::{Night, RECORD, Stage, TARGET};
 use crate::invariants::History;
-use crate::store::http::Inner;
+use crate::invariants::views::{boot_id, changes, is_cordoned};
 use crate::store::object::At as _;
 use crate::store::{ObjectKey, object};
 
@@ -43,33 +44,20 @@ pub struct End {
     pub delivered: BTreeSet<String>,
 }
 
-fn boot_id(node: &Value) -> &str {
-    object::text(node, "/status/nodeInfo/bootID")
-}
-
 fn annotations(node: &Value) -> BTreeSet<String> {
     let all = node.at("/metadata/annotations").and_then(Value::as_object);
     all.into_iter().flatten().map(|(key, _)| key.clone()).filter(|key| key.starts_with("maint.dev/")).collect()
 }
 
-fn unschedulable(node: &Value) -> bool {
-    node.at("/spec/unschedulable").and_then(Value::as_bool) == Some(true)
-}
-
 impl End {
     /// What the cluster shows at the end.
-    pub(super) fn of(inner: &Inner, history: &History, delivered: Vec<String>) -> Self {
-        let record = inner.store.object(&ObjectKey::new("maint.dev", "maintenances", "", RECORD));
-        let record: Option<Maintenance> = record.and_then(|found| serde_json::from_value(Value::clone(found)).ok());
+    pub(super) fn of(stage: &Stage, history: &History) -> Self {
+        let (record, inner) = (stage.record(), stage.cluster.lock());
         let status = record.as_ref().and_then(|record| record.status.clone()).unwrap_or_default();
         let node = inner.store.object(&ObjectKey::node(TARGET)).map(|node| Value::clone(node)).unwrap_or_default();
         let proven: Option<Value> =
             object::annotation(&node, "maint.dev/proven").and_then(|text| serde_json::from_str(text).ok());
         let others = inner.store.all("", "nodes").filter(|node| object::name(node) != TARGET);
-        let boots = history.steps.iter().flat_map(|step| &step.changes).filter(|change| {
-            change.key == ObjectKey::node(TARGET)
-                && matches!((&change.before, &change.after), (Some(before), Some(after)) if boot_id(before) != boot_id(after))
-        });
         Self {
             phase: status.phase.to_string(),
             outcome: status.outcome.clone(),
@@ -82,21 +70,74 @@ impl End {
                 .as_ref()
                 .and_then(|record| record.metadata.finalizers.as_ref())
                 .is_some_and(|all| !all.is_empty()),
-            unschedulable: unschedulable(&node),
+            unschedulable: is_cordoned(&node),
             annotations: annotations(&node),
             proven: proven.is_some_and(|proven| object::text(&proven, "/bootID") == boot_id(&node)),
             others_untouched: others
-                .map(|node| (unschedulable(node), annotations(node)))
+                .map(|node| (is_cordoned(node), annotations(node)))
                 .all(|(cordoned, keys)| !cordoned && keys.is_empty()),
             evicted: evicted(history),
-            boots: boots.count(),
+            boots: boots(history, TARGET),
             action_pods: inner
                 .store
                 .all("", "pods")
                 .filter(|pod| object::namespace(pod) == crate::world::ACTION_NAMESPACE)
                 .count(),
             outbox: status.outbox.iter().map(|entry| entry.kind.clone()).collect(),
-            delivered: delivered.into_iter().collect(),
+            delivered: stage.mail.kinds().into_iter().collect(),
         }
     }
+}
+
+impl Night {
+    /// The final state of the Maintenance. `None` if it was deleted.
+    #[must_use]
+    pub fn record(&self) -> Option<Maintenance> {
+        let key = record_key(RECORD);
+        let written = self.history.steps.iter().flat_map(|step| &step.changes).rfind(|change| change.key == key)?;
+        serde_json::from_value(Value::clone(written.after.as_ref()?)).ok()
+    }
+
+    /// The phase and outcome of the run.
+    #[must_use]
+    pub fn ends(&self) -> Vec<String> {
+        vec![format!("{} {}", self.end.phase, self.end.outcome).trim().to_owned()]
+    }
+
+    /// The timeline, the final status and the injected events, as text.
+    #[must_use]
+    pub fn story(&self) -> String {
+        let status = self.record().and_then(|record| record.status).unwrap_or_default();
+        let mut lines: Vec<String> = timeline_lines(&status).collect();
+        lines.push(format!("{} {} {}", status.phase, status.outcome, status.message));
+        lines.extend(finding_lines(&status));
+        lines.extend(self.injected.iter().map(|(at, kind)| format!("{at} befell: {}", kind.name())));
+        lines.join("\n")
+    }
+}
+
+/// One line per timeline entry.
+pub(super) fn timeline_lines(status: &MaintenanceStatus) -> impl Iterator<Item = String> {
+    status.timeline.iter().map(|entry| format!("{} {}: {}", entry.at, entry.phase, entry.message))
+}
+
+/// One line per finding and warning.
+pub(super) fn finding_lines(status: &MaintenanceStatus) -> impl Iterator<Item = String> {
+    let findings =
+        status.findings.iter().map(|one| format!("{} {} {}: {}", one.gate, one.status, one.reason, one.message));
+    findings.chain(status.warnings.iter().map(|warning| format!("warning: {warning}")))
+}
+
+/// How often a node booted.
+pub(super) fn boots(history: &History, node: &str) -> usize {
+    let all = history.steps.iter().flat_map(|step| changes(step, "", "nodes")).filter(|change| change.key.name == node);
+    let updates = all.filter_map(|change| change.before.as_ref().zip(change.after.as_ref()));
+    updates.filter(|(before, after)| boot_id(before) != boot_id(after)).count()
+}
+
+/// The UIDs of the evicted pods.
+fn evicted(history: &History) -> BTreeSet<String> {
+    let evictions = history.steps.iter().filter(|step| step.subresource == "eviction");
+    let pods = evictions.flat_map(|step| changes(step, "", "pods")).filter_map(|change| change.before.as_ref());
+    pods.map(|pod| object::uid(pod).to_owned()).collect()
 }

@@ -1,15 +1,17 @@
 //! The scenarios: how a cluster is prepared, what people do, and what must come of it.
 
 use std::future::Future;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::time::Duration;
 
-use jiff::Timestamp;
+use jiff::{SignedDuration, Timestamp};
+use maint_core::api::record::Maintenance;
 use maint_core::config::{Mode, Settings};
 use maint_engine::request::Field;
-use serde_json::json;
+use serde_json::{Value, json};
 
-use super::{Person, Stage, TARGET};
+use super::kured::record_key;
+use super::{End, Night, Person, Plan, RECORD, Setup, Shell, Stage, TARGET, cluster, inject};
 use crate::clock::sleep;
 use crate::store::http::Inner;
 use crate::store::object;
@@ -58,8 +60,68 @@ impl Scenario {
     }
 }
 
-const fn nothing(_: &mut Inner, _: Timestamp) {}
-const fn as_is(_: &mut Settings) {}
+/// Runs a scenario. Needs a single-threaded runtime with paused time.
+pub async fn play(shell: Shell, scenario: &Scenario, plan: &Plan) -> Night {
+    let mut setup = Setup::new(plan, cluster::settings(scenario), |inner, now| {
+        cluster::healthy(inner, plan.seed, now);
+        (scenario.prepare)(inner, now);
+    });
+    setup.seats = scenario.seats;
+    if plan.acts.is_empty() {
+        setup.timing.notice = SignedDuration::ZERO;
+    }
+    let stage = Stage::new(shell, setup, plan);
+    let script = async {
+        futures_util::future::select(pin!(inject::run(&stage)), pin!(scenario.play(&stage))).await;
+    };
+    stage.run(script, |history| End::of(&stage, history)).await
+}
+
+impl Stage {
+    /// The record; none if it is gone.
+    #[must_use]
+    pub fn record(&self) -> Option<Maintenance> {
+        let found = self.object(&record_key(RECORD))?;
+        serde_json::from_value(Value::clone(&found)).ok()
+    }
+
+    /// The phase of the record; Pending without a status, empty without a record.
+    #[must_use]
+    pub fn phase(&self) -> String {
+        let found = self.object(&record_key(RECORD));
+        found.map_or_else(String::new, |record| match object::text(&record, "/status/phase") {
+            "" => "Pending".to_owned(),
+            phase => phase.to_owned(),
+        })
+    }
+
+    fn is_over(&self) -> bool {
+        matches!(self.phase().as_str(), "Succeeded" | "Failed" | "Cancelled")
+    }
+
+    /// Waits until something is so, or the run is over. It looks often, so that what follows comes at the same point
+    /// of a run.
+    pub async fn until(&self, mut holds: impl FnMut(&Self) -> bool) {
+        while !holds(self) && !self.is_over() {
+            sleep(Duration::from_millis(250)).await;
+        }
+    }
+
+    /// Waits for one of some phases.
+    pub async fn until_phase(&self, phases: &[&str]) {
+        self.until(|stage| phases.contains(&stage.phase().as_str())).await;
+    }
+
+    /// The run is over, told, and let go of.
+    #[must_use]
+    pub fn is_at_rest(&self) -> bool {
+        let Some(record) = self.object(&record_key(RECORD)) else { return false };
+        let list = |pointer: &str| record.at(pointer).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
+        let outbox = list("/status/outbox");
+        let told = !outbox.is_empty() && outbox.iter().all(|entry| entry.at("/deliveredTo/0").is_some());
+        told && list("/metadata/finalizers").is_empty() && self.is_over()
+    }
+}
 
 /// The phases of a run that goes well.
 const ALL: &[&str] =
@@ -67,9 +129,9 @@ const ALL: &[&str] =
 
 pub(crate) const WELL: Scenario = Scenario {
     name: "",
-    prepare: nothing,
+    prepare: |_, _| {},
     seats: None,
-    configure: as_is,
+    configure: |_| {},
     script: |_| Box::pin(async {}),
     ends: ("Succeeded", "Proven"),
     boots: 1,
@@ -247,8 +309,7 @@ fn only_the_stubborn_is_left(stage: &Stage) -> bool {
 
 /// Whether the record says that a person shall act.
 fn told_to_go(stage: &Stage) -> bool {
-    let key = crate::store::ObjectKey::new("maint.dev", "maintenances", "", super::RECORD);
-    stage.object(&key).is_some_and(|record| record.at("/status/committedAt").is_some())
+    stage.object(&record_key(RECORD)).is_some_and(|record| record.at("/status/committedAt").is_some())
 }
 
 async fn cordon_only(stage: &Stage) {

@@ -10,8 +10,21 @@ mod scenarios;
 mod seeds;
 mod shells;
 
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use maint_core::config::Settings;
+use serde_json::Value;
+
 use super::*;
+use crate::clock::{Clock, sleep};
+use crate::faults::Faults;
+use crate::invariants::{History, Violation};
+use crate::random::Random;
 use crate::sample;
+use crate::store::http::{Cluster, Cut, Inner};
+use crate::store::object::At as _;
+use crate::store::{ObjectKey, object};
 
 /// Plays a night with the real client, in a runtime of its own.
 fn night(scenario: &Scenario, plan: &Plan) -> Night {
@@ -20,8 +33,7 @@ fn night(scenario: &Scenario, plan: &Plan) -> Night {
 
 /// Plays a night in a shell.
 fn night_in(shell: Shell, scenario: &Scenario, plan: &Plan) -> Night {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    runtime.expect("a runtime").block_on(play(shell, scenario, plan))
+    sample::block_on(play(shell, scenario, plan))
 }
 
 /// What a person asks for by an environment variable; what is no number is an error, or another night would be played.

@@ -4,7 +4,7 @@ use maint_core::planted::Bug;
 
 use super::Hunt;
 use super::Nights::{self, Crash, Kured, KuredChance, Plain, Slow, Sweep};
-use crate::kinds::Family;
+use crate::faults::Family;
 
 const fn hunt(bug: Bug, nights: Nights, first: u64) -> Hunt {
     Hunt { bug, nights, first }

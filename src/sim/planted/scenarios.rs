@@ -127,7 +127,7 @@ async fn cancelled_under_way(scene: &kured::Scene) {
     scene.stage.cluster.lock().faults.on_write("kured-n1", 2, Fault::Delay(Duration::from_secs(45)));
     scene.until(granted).await;
     scene.until(|scene| scene.stage.cluster.lock().faults.writes("kured-n1") > 1).await;
-    kured::cancel(scene, "n1").await;
+    crate::night::inject::kured::cancel(scene, "n1").await;
 }
 
 /// Somebody's cordon, as `kubectl cordon` leaves it.

@@ -15,8 +15,7 @@ use super::request::{Answer, Request, Target};
 use super::service::ApiService;
 use super::{ObjectKey, Resource, Store, object};
 use crate::clock::Clock;
-use crate::faults::Faults;
-use crate::kinds::FaultKind;
+use crate::faults::{FaultKind, Faults};
 use crate::trace::{Step, Trace};
 
 /// How an API server is cut off.

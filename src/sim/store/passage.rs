@@ -9,8 +9,7 @@ use jiff::Timestamp;
 
 use super::error::Refusal;
 use super::http::{Cluster, Cut, Inner};
-use crate::faults::Fault;
-use crate::kinds::FaultKind;
+use crate::faults::{Fault, FaultKind};
 
 /// Something that is asked of an API server, in whatever form.
 pub trait Served {

@@ -13,7 +13,7 @@ use super::http::{Cluster, Cut, Inner};
 use super::proxy::Cell;
 use super::{Context, ObjectKey, object};
 use crate::clock::Clock;
-use crate::faults::{Chances, Fault, Faults};
+use crate::faults::{Chances, Fault, FaultKind, Faults};
 use crate::world::fixture;
 
 fn cluster() -> Arc<Cluster> {
@@ -211,7 +211,12 @@ async fn a_client_that_stops_after_its_answer_dies_at_its_next_request() {
 async fn faults_of_a_seed_are_one_night() {
     let night = async |seed: u64| {
         let cluster = cluster();
-        let chances = Chances { conflict: 200, unavailable: 100, lose_answer: 100, delay: 200, ..Chances::default() };
+        let chances = Chances::of([
+            (FaultKind::Conflict, 200),
+            (FaultKind::Unavailable, 100),
+            (FaultKind::LostAnswer, 100),
+            (FaultKind::Delay, 200),
+        ]);
         cluster.lock().faults = Faults::seeded(seed, chances, &["maint-1"]);
         for index in 0..50 {
             // Whether it succeeds is up to the seed.

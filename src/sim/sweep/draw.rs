@@ -4,12 +4,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use crate::faults::{Chances, EvictionChances};
-use crate::kinds::{Family, FaultKind};
+use crate::faults::{Chances, Family, FaultKind};
+use crate::night::inject::workloads::{Trouble, distinct};
 use crate::night::kured::Chaos;
 use crate::night::round::Shape;
-use crate::night::troubles::{Trouble, distinct};
-use crate::night::{Plan, SCENARIOS, Scenario, acts};
+use crate::night::{Plan, SCENARIOS, Scenario};
 use crate::random::Random;
 
 /// A kind is there in so many of a thousand nights that can have it.
@@ -80,19 +79,11 @@ impl Drawn {
         let chances = Chances::drawn(4, || often(&[1, 3, 8, 20])).only(has);
         // A night has a handful of evictions.
         let all = &[20, 60, 150, 400];
-        let evictions = EvictionChances {
-            throttled: often(all),
-            timeout: often(all),
-            conflict: often(all),
-            lose_answer: often(all),
-            hang_after: often(all),
-            hang_before: often(&all[..3]),
-            delay: often(all),
-        }
-        .only(has);
+        let choices = |kind| if kind == FaultKind::EvictionHangBefore { &all[..3] } else { &all[..] };
+        let evictions = Chances::drawn_for_evictions(|kind| often(choices(kind))).only(has);
         let all = Trouble::all(&mut random).into_iter().filter(|trouble| has(trouble.kind()));
         let troubles = distinct(all.collect());
-        let acts = acts::ALL.iter().copied().filter(|kind| has(*kind)).collect();
+        let acts = self.family.events().into_iter().filter(|kind| has(*kind)).collect();
         let chaos = Duration::from_secs(60 + random.below(180));
         Some((scenario, Plan { seed: self.seed, chances, evictions, troubles, acts, chaos, ..Plan::default() }))
     }
@@ -103,8 +94,8 @@ impl Drawn {
         let mut random = Random::new(self.seed.wrapping_mul(0x9e37_79b9) ^ 0x0070_0d5e);
         let shape = Shape::drawn(&mut random);
         let chances = Chances::drawn(4, || random.one_of([1, 1, 3, 8])).only(|kind| self.kinds.contains(&kind));
-        let of_requests = |kind: FaultKind| chances.only(|one| one == kind) != Chances::default();
-        let acts = self.kinds.iter().copied().filter(|kind| !of_requests(*kind)).collect();
+        // A request fault whose probability is 0 stays in the list as a no-op. The regression seeds depend on that.
+        let acts = self.kinds.iter().copied().filter(|kind| chances.get(*kind) == 0).collect();
         let chaos = Duration::from_secs(120 + random.below(300));
         (shape, Plan { seed: self.seed, chances, acts, chaos, ..Plan::default() })
     }

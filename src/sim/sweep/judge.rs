@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use crate::faults::FaultKind;
 use crate::invariants::{Violation, evictions_of};
-use crate::kinds::FaultKind;
 use crate::night::Night;
 use crate::night::kured::{KuredNight, NODES, Run};
 use crate::night::round::Round;
@@ -37,7 +37,7 @@ impl Wrong {
 pub fn wrongs(night: &Night) -> Vec<&'static str> {
     let end = &night.end;
     let over = matches!(end.phase.as_str(), "Succeeded" | "Failed" | "Cancelled");
-    let told = night.record.as_ref().and_then(|record| record.status.as_ref()).is_some_and(|status| {
+    let told = night.record().and_then(|record| record.status).is_some_and(|status| {
         !status.outbox.is_empty() && status.outbox.iter().all(|entry| !entry.delivered_to.is_empty())
     });
     // Storage may heal for longer than a night lasts; what never ends is found by its deadline.
@@ -57,7 +57,7 @@ pub fn wrongs(night: &Night) -> Vec<&'static str> {
 }
 
 fn deadline(night: &Night) -> Option<Timestamp> {
-    night.record.as_ref()?.status.as_ref()?.deadline.as_ref()?.instant()
+    night.record()?.status.as_ref()?.deadline.as_ref()?.instant()
 }
 
 /// Pods that were asked for so often that somebody runs hot: more than a dozen evictions of one uid within ten seconds.
@@ -76,12 +76,12 @@ pub fn hot(night: &Night) -> Vec<String> {
 #[must_use]
 pub fn kured_wrongs(night: &KuredNight) -> Vec<String> {
     let mut found = Vec::new();
-    if !night.at_rest {
+    if !night.finished {
         found.push("it did not come to rest".to_owned());
     }
     for node in NODES {
-        let rebooted = night.boots.get(node).is_some_and(|boots| *boots > 0);
-        let why = night.records.iter().rfind(|record| record.spec.node_name == node).map(Run::of);
+        let rebooted = night.end.boots.get(node).is_some_and(|boots| *boots > 0);
+        let why = night.end.records.iter().rfind(|record| record.spec.node_name == node).map(Run::of);
         let reason = why.as_ref().is_some_and(|run| match run.phase.as_str() {
             "Succeeded" => rebooted,
             "Pending" => !run.message.is_empty(),
@@ -109,7 +109,7 @@ pub(super) fn plain(night: &Night) -> Vec<Wrong> {
 /// Whether what is odd about an end was somebody else's doing. What befell the night counts, also where no replica had a
 /// part in it: a node may boot after its run is over.
 fn excused(wrong: &str, night: &Night) -> bool {
-    let befell = |kind| night.befell.iter().any(|(_, what)| *what == kind);
+    let befell = |kind| night.injected.iter().any(|(_, what)| *what == kind);
     // A boot that nobody asked for is not the run's, and the mark of a proof is of the boot before it.
     let boots = wrong == "booted twice" || wrong.starts_with("proven");
     // A hold can come between the decision to cordon and the cordon, which then is not made; or during a back-out for
@@ -128,6 +128,6 @@ pub(super) fn kured(night: &KuredNight) -> Vec<Wrong> {
 
 /// All that is wrong with a round.
 pub(super) fn round(round: &Round) -> Vec<Wrong> {
-    let left = round.left.iter().map(|what| Wrong::end("no good end", what.clone()));
+    let left = round.end.left.iter().map(|what| Wrong::end("no good end", what.clone()));
     round.violations.iter().map(Wrong::broken).chain(left).collect()
 }

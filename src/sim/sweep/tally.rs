@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::Outcome;
-use crate::kinds::{Family, FaultKind};
+use crate::faults::{Family, FaultKind};
 
 /// What many nights came to.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]

@@ -5,16 +5,11 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use jiff::SignedDuration;
-
-use super::cluster;
-use super::mischief::{self, Mischief};
-use super::{NODES, Scene, Setup, begin};
-use crate::clock::sleep;
+use super::{NODES, cluster};
 use crate::doubles::kured::settings::Settings as Flags;
-use crate::faults::Chances;
-use crate::kinds::FaultKind;
-use crate::night::Plan;
+use crate::faults::{Chances, Family, FaultKind};
+use crate::night::inject::kured::lock_before;
+use crate::night::{Plan, Setup};
 use crate::random::Random;
 
 /// What a seed draws.
@@ -23,8 +18,6 @@ pub struct Chaos {
     pub flags: Flags,
     /// What the lock says before the night begins.
     pub lock: Option<&'static str>,
-    /// The kinds of trouble.
-    pub kinds: Vec<Mischief>,
     /// Whether somebody tidies kured's lock in the end.
     pub tidies: bool,
     /// Seed, faults of requests, and how long chance reigns.
@@ -45,30 +38,27 @@ impl Chaos {
         flags.concurrency = [1, 1, 1, 2][one_of(4)];
         flags.lock_ttl = [0, 0, 0, 0, 90, 1800].map(seconds)[one_of(6)];
         flags.annotate_nodes = one_of(5) > 0;
-        let lock = mischief::lock_before(one_of(12));
+        let lock = lock_before(one_of(12));
         // About a third of all kinds; oftener those that need a go in the midst of trouble.
-        let thirds = |kind| if matches!(kind, Mischief::LockWrite | Mischief::KillHolder) { 2 } else { 1 };
-        let kinds: Vec<Mischief> = mischief::ALL.iter().copied().filter(|kind| one_of(3) < thirds(*kind)).collect();
+        let thirds = |kind| if matches!(kind, FaultKind::LockWrite | FaultKind::KillHolder) { 2 } else { 1 };
+        let acts = Family::Kured.events().into_iter().filter(|kind| one_of(3) < thirds(*kind)).collect();
         let tidies = one_of(2) == 0;
         let chances = Chances::drawn(4, || [0, 0, 1, 3, 8][one_of(5)]);
         let chaos = Duration::from_secs(120 + random.below(900));
-        Self { flags, lock, kinds, tidies, plan: Plan { seed, chances, chaos, havoc: true, ..Plan::default() } }
+        Self { flags, lock, tidies, plan: Plan { seed, chances, chaos, acts, ..Plan::default() } }
     }
 
     /// The kinds of trouble that the night can have.
     #[must_use]
     pub fn faults(&self) -> BTreeSet<FaultKind> {
-        let mut found: BTreeSet<FaultKind> = self.kinds.iter().map(|one| one.kind()).collect();
-        found.extend(self.lock.map(|_| FaultKind::LockBefore));
-        let chances = self.plan.chances;
-        found.extend(FaultKind::ALL.iter().filter(|kind| chances.only(|one| one == **kind) != Chances::default()));
-        found
+        let requests = FaultKind::ALL.iter().filter(|kind| self.plan.chances.get(**kind) > 0);
+        self.plan.acts.iter().chain(requests).copied().chain(self.lock.map(|_| FaultKind::LockBefore)).collect()
     }
 
     /// The same night with these kinds of trouble alone.
     #[must_use]
     pub fn only(mut self, kinds: &BTreeSet<FaultKind>) -> Self {
-        self.kinds.retain(|one| kinds.contains(&one.kind()));
+        self.plan.acts.retain(|kind| kinds.contains(kind));
         self.lock = self.lock.filter(|_| kinds.contains(&FaultKind::LockBefore));
         self.plan.chances = self.plan.chances.only(|kind| kinds.contains(&kind));
         self
@@ -77,37 +67,10 @@ impl Chaos {
     /// What the night begins with.
     #[must_use]
     pub fn setup(&self) -> Setup<'_> {
-        Setup {
-            flags: self.flags.clone(),
-            settings: cluster::settings(),
-            begin: begin(),
-            prepare: Box::new(|inner, _| {
-                if let Some(text) = self.lock {
-                    cluster::hold_lock(inner, text);
-                }
-            }),
-            seats: None,
-            wants: &NODES,
-        }
-    }
-
-    /// Reigns as long as the plan says, heals, and waits until the night is at rest.
-    pub(super) async fn play(&self, scene: &Scene) {
-        let mut random = Random::new(self.plan.seed ^ 0x5eed_cafe);
-        let clock = scene.stage.cluster.clock();
-        if self.lock.is_some() {
-            scene.stage.cluster.lock().faults.happened(FaultKind::LockBefore);
-        }
-        let end = clock.now() + SignedDuration::try_from(self.plan.chaos).unwrap_or_default();
-        while clock.now() < end {
-            sleep(Duration::from_secs(5 + random.below(60))).await;
-            if let Some(kind) = random.pick(&self.kinds) {
-                mischief::act(scene, kind, &mut random).await;
+        super::setup(&self.plan, self.flags.clone(), &NODES, |inner, _| {
+            if let Some(text) = self.lock {
+                cluster::hold_lock(inner, text);
             }
-        }
-        mischief::heal(scene, self.tidies).await;
-        while !scene.is_at_rest() {
-            sleep(super::LOOK).await;
-        }
+        })
     }
 }

@@ -1,12 +1,53 @@
 //! What a night with kured came to, read out of its history and its last state.
 
-use maint_core::api::record::Maintenance;
+use std::collections::BTreeMap;
+
+use maint_core::api::record::{Maintenance, MaintenanceReport};
 use serde_json::Value;
 
-use super::{KuredNight, Scenario, Scene};
+use super::{NODES, Scenario, Scene};
 use crate::invariants::History;
-use crate::invariants::views::{KURED_LOCK, LOCK_NOT_KNOWN, boot_id, holders, in_flight, is_garbage, locks};
-use crate::store::{ObjectKey, object};
+use crate::invariants::views::{KURED_LOCK, LOCK_NOT_KNOWN, in_flight, is_cordoned, is_garbage, locks};
+use crate::night::Night;
+use crate::night::end::{boots, finding_lines, timeline_lines};
+use crate::store::object;
+
+/// The result of a simulation with kured.
+pub type KuredNight = Night<KuredEnd>;
+
+/// The final state of a simulation with kured.
+#[derive(Debug)]
+pub struct KuredEnd {
+    /// The Maintenances, in order of creation.
+    pub records: Vec<Maintenance>,
+    /// The window reports.
+    pub reports: Vec<MaintenanceReport>,
+    /// The kinds of the delivered notifications, without duplicates.
+    pub delivered: Vec<String>,
+    /// How often each node booted.
+    pub boots: BTreeMap<String, usize>,
+    /// The cordoned nodes.
+    pub cordoned: Vec<String>,
+    /// kured's lock.
+    pub lock: Option<String>,
+    /// kured's log, by node.
+    pub logs: BTreeMap<String, Vec<String>>,
+}
+
+impl KuredEnd {
+    pub(crate) fn of(scene: &Scene, history: &History) -> Self {
+        let nodes: Vec<_> = scene.stage.cluster.lock().store.all("", "nodes").cloned().collect();
+        Self {
+            records: scene.records(),
+            reports: scene.reports(),
+            delivered: scene.stage.mail.kinds(),
+            boots: NODES.map(|node| (node.to_owned(), boots(history, node))).into(),
+            cordoned: nodes.iter().filter(|node| is_cordoned(node)).map(|node| object::name(node).to_owned()).collect(),
+            lock: scene.lock(),
+            logs: NODES.map(|node| (node.to_owned(), scene.kureds.log(node))).into(),
+        }
+    }
+}
 
 /// The end of one record.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -42,7 +83,13 @@ impl KuredNight {
     /// The runs, in the order in which their records were created.
     #[must_use]
     pub fn runs(&self) -> Vec<Run> {
-        self.records.iter().map(Run::of).collect()
+        self.end.records.iter().map(Run::of).collect()
+    }
+
+    /// The phase and outcome of each run.
+    #[must_use]
+    pub fn ends(&self) -> Vec<String> {
+        self.runs().iter().map(|run| format!("{} {}", run.phase, run.outcome).trim().to_owned()).collect()
     }
 
     /// Nodes in the order in which runs cordoned them.
@@ -53,7 +100,7 @@ impl KuredNight {
             timeline.iter().find(|entry| entry.phase.as_str() == "Cordoning").map(|entry| entry.at.to_string())
         };
         let mut found: Vec<(String, &str)> =
-            self.records.iter().filter_map(|one| Some((began(one)?, one.spec.node_name.as_str()))).collect();
+            self.end.records.iter().filter_map(|one| Some((began(one)?, one.spec.node_name.as_str()))).collect();
         found.sort();
         found.into_iter().map(|(_, node)| node).collect()
     }
@@ -79,32 +126,24 @@ impl KuredNight {
     #[must_use]
     pub fn story(&self) -> String {
         let mut lines = Vec::new();
-        for record in &self.records {
+        for record in &self.end.records {
             let status = record.status.clone().unwrap_or_default();
             let name = record.metadata.name.clone().unwrap_or_default();
             lines.push(format!("--- {name}: {} {} {}", status.phase, status.outcome, status.message));
-            lines
-                .extend(status.timeline.iter().map(|entry| format!("{} {}: {}", entry.at, entry.phase, entry.message)));
-            lines.extend(
-                status
-                    .findings
-                    .iter()
-                    .map(|one| format!("{} {} {}: {}", one.gate, one.status, one.reason, one.message)),
-            );
-            lines.extend(status.warnings.iter().map(|warning| format!("warning: {warning}")));
+            lines.extend(timeline_lines(&status).chain(finding_lines(&status)));
             let waits = status.outbox.iter().filter(|entry| entry.delivered_to.is_empty());
             lines.extend(waits.map(|entry| format!("not delivered: {}", entry.kind)));
             lines.push(format!("kured {:?} asked {:?}", status.kured, record.metadata.annotations));
         }
         lines.extend(self.held_up());
-        for report in &self.reports {
+        for report in &self.end.reports {
             lines.push(format!("=== {:?} {:?}", report.metadata.name, report.status));
         }
-        lines.extend(self.befell.iter().map(|(at, what)| format!("{at} befell: {what:?}")));
-        for (node, log) in &self.logs {
+        lines.extend(self.injected.iter().map(|(at, what)| format!("{at} befell: {what:?}")));
+        for (node, log) in &self.end.logs {
             lines.extend(log.iter().map(|line| format!("kured {node}: {line}")));
         }
-        lines.push(format!("lock {:?}, cordoned {:?}, boots {:?}", self.lock, self.cordoned, self.boots));
+        lines.push(format!("lock {:?}, cordoned {:?}, boots {:?}", self.end.lock, self.end.cordoned, self.end.boots));
         lines.join("\n")
     }
 }
@@ -129,23 +168,27 @@ impl Scenario {
         if let Some(order) = self.order {
             differ("order", format!("{:?}", night.order()), format!("{order:?}"));
         }
-        differ("boots", format!("{:?}", night.boots.values().collect::<Vec<_>>()), format!("{:?}", self.boots));
-        differ("grants and closings", format!("{:?}", (night.grants, night.closings)), format!("{:?}", self.grants));
-        let status = night.reports.first().and_then(|report| report.status.clone()).unwrap_or_default();
+        differ("boots", format!("{:?}", night.end.boots.values().collect::<Vec<_>>()), format!("{:?}", self.boots));
+        let grants = (begun(&night.history, "/status/intent"), begun(&night.history, "/status/kured/closing"));
+        differ("grants and closings", format!("{:?}", grants), format!("{:?}", self.grants));
+        let status = night.end.reports.first().and_then(|report| report.status.clone()).unwrap_or_default();
         differ("verdict", status.verdict.clone(), self.verdict.to_owned());
         let text = status.outbox.first().map(|entry| entry.text.clone()).unwrap_or_default();
         for part in self.says {
             differ(&format!("the report says `{part}`"), text.contains(part).to_string(), "true".to_owned());
         }
-        let lock = night.lock.clone().unwrap_or_default();
+        let lock = night.end.lock.clone().unwrap_or_default();
         let as_wanted = if self.lock.is_empty() { lock.is_empty() } else { lock.contains(self.lock) };
         if !as_wanted {
             found.push(format!("the lock is `{lock}`, wanted `{}`", self.lock));
         }
         for (what, holds) in [
-            ("it came to rest", night.at_rest),
-            ("one report, delivered", night.reports.len() == 1 && night.delivered.iter().any(|kind| kind == "report")),
-            ("only what is held is cordoned", night.cordoned == self.cordoned),
+            ("it came to rest", night.finished),
+            (
+                "one report, delivered",
+                night.end.reports.len() == 1 && night.end.delivered.iter().any(|kind| kind == "report"),
+            ),
+            ("only what is held is cordoned", night.end.cordoned == self.cordoned),
             ("no invariant was broken", night.violations.is_empty()),
         ] {
             if !holds {
@@ -196,18 +239,8 @@ pub fn has_lock_of_ours(text: &str) -> bool {
     locks(&daemon_set).iter().any(|entry| entry.get("maint").is_some())
 }
 
-/// How often a node booted.
-pub(super) fn boots(history: &History, node: &str) -> usize {
-    let key = ObjectKey::node(node);
-    let changes = history.steps.iter().flat_map(|step| &step.changes).filter(|change| change.key == key);
-    let booted = |before: &Value, after: &Value| boot_id(before) != boot_id(after);
-    changes
-        .filter(|one| matches!((&one.before, &one.after), (Some(before), Some(after)) if booted(before, after)))
-        .count()
-}
-
 /// How often something appeared in the status of a record.
-pub(super) fn begun(history: &History, pointer: &str) -> usize {
+fn begun(history: &History, pointer: &str) -> usize {
     let there = |record: &Value| record.pointer(pointer).is_some_and(|value| !value.is_null());
     let changes = history.steps.iter().flat_map(|step| &step.changes);
     let ours = changes.filter(|change| change.key.resource.resource == "maintenances");
@@ -216,12 +249,4 @@ pub(super) fn begun(history: &History, pointer: &str) -> usize {
             && !change.before.as_ref().is_some_and(|before| there(before))
     })
     .count()
-}
-
-/// How often a kured took its lock.
-pub(super) fn acquired(history: &History) -> usize {
-    let steps = history.steps.iter().filter(|step| step.client.starts_with("kured-"));
-    let changes = steps.flat_map(|step| &step.changes).filter(|change| change.key.resource.resource == "daemonsets");
-    let count = |set: &Option<std::sync::Arc<Value>>| set.as_ref().map_or(0, |set| holders(set).len());
-    changes.filter(|change| count(&change.after) > count(&change.before)).count()
 }

@@ -13,10 +13,11 @@ use maint_engine::runtime::Clock;
 use serde_json::json;
 
 use super::cluster::hold_lock;
-use super::{GITOPS, NODES, Scene, Setup, begin, with_world};
+use super::{GITOPS, NODES, Plan, Scene, Setup, with_world};
 use crate::clock::sleep;
 use crate::doubles::kured::settings::Settings as Flags;
 use crate::faults::Fault;
+use crate::night::inject::kured::add_blocked_pod;
 use crate::store::ObjectKey;
 use crate::store::http::Inner;
 use crate::world::fixture;
@@ -60,20 +61,17 @@ pub struct Scenario {
 impl Scenario {
     /// What the night begins with.
     #[must_use]
-    pub fn setup(&self) -> Setup<'_> {
-        let (mut flags, mut settings) = (super::cluster::flags(), super::cluster::settings());
+    pub fn setup(&self, plan: &Plan) -> Setup<'_> {
+        let mut flags = super::cluster::flags();
         (self.flags)(&mut flags);
-        (self.configure)(&mut settings);
-        let prepare = Box::new(self.prepare);
-        Setup { flags, settings, begin: begin(), prepare, seats: self.seats, wants: self.wants }
+        let mut setup = Setup { seats: self.seats, ..super::setup(plan, flags, self.wants, self.prepare) };
+        (self.configure)(&mut setup.settings);
+        setup
     }
 
     /// Plays until the night is at rest.
     pub async fn play(&self, scene: &Scene) {
-        (self.script)(scene).await;
-        while !scene.is_at_rest() {
-            sleep(super::LOOK).await;
-        }
+        scene.settle_after((self.script)(scene)).await;
     }
 
     /// The scenario of a name.
@@ -83,20 +81,16 @@ impl Scenario {
     }
 }
 
-const fn nothing(_: &mut Inner, _: Timestamp) {}
-const fn as_is(_: &mut Settings) {}
-const fn as_they_are(_: &mut Flags) {}
-
 const PROVEN: &[(&str, &str, &str)] =
     &[("n1", "Succeeded", "Proven"), ("n2", "Succeeded", "Proven"), ("n3", "Succeeded", "Proven")];
 
 /// A night in which all goes well.
 pub(crate) const WELL: Scenario = Scenario {
     name: "",
-    flags: as_they_are,
-    prepare: nothing,
+    flags: |_| {},
+    prepare: |_, _| {},
     seats: None,
-    configure: as_is,
+    configure: |_| {},
     wants: &NODES,
     script: |_| Box::pin(async {}),
     ends: PROVEN,
@@ -313,16 +307,7 @@ fn is_closing(scene: &Scene, node: &str) -> bool {
 /// A pod that no budget lets go appears on n1 once kured has its lock, when nothing can be undone any more.
 async fn drain_fails(scene: &Scene) {
     scene.until(|scene| scene.names("n1")).await;
-    scene.stage.with(|_, inner, now| {
-        let labels = json!({"app": "stubborn"});
-        let pod = json!({"apiVersion": "v1", "kind": "Pod",
-            "metadata": {"name": "stubborn", "namespace": "default", "labels": labels},
-            "spec": {"nodeName": "n1", "containers": [{"name": "main", "image": "i"}]}, "status": {"phase": "Pending"}});
-        let budget = json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
-            "metadata": {"name": "stubborn", "namespace": "default"},
-            "spec": {"maxUnavailable": 0, "selector": {"matchLabels": labels}}});
-        seed(inner, vec![budget, pod], now);
-    });
+    add_blocked_pod(scene, "stubborn", "n1");
     // It goes by itself later, so that only the drain was hit by it.
     scene.until(|scene| scene.record("n1").is_some_and(|record| super::end::Run::of(&record).phase == "Failed")).await;
     scene.stage.with(|_, inner, _| inner.store.remove(&ObjectKey::pod("default", "stubborn")));

@@ -15,7 +15,7 @@ use crate::store::object::At as _;
 use crate::store::{ObjectKey, object};
 
 /// How long k3s takes to start again.
-pub(super) const RESTART: Duration = Duration::from_secs(15);
+pub(crate) const RESTART: Duration = Duration::from_secs(15);
 /// How long a held run is left to heal by itself.
 const PATIENCE: jiff::SignedDuration = jiff::SignedDuration::from_secs(30);
 

@@ -1,95 +1,68 @@
 //! What a round came to.
 
-use std::collections::BTreeMap;
-use std::sync::PoisonError;
-
-use jiff::Timestamp;
 use serde_json::Value;
 
 use super::{Shape, is_active, next_wanted, records};
+use crate::invariants::History;
 use crate::invariants::views::{boot_id, changes, is_cordoned, owner, phase};
-use crate::invariants::{self, History, Objects, Rules, Violation};
-use crate::kinds::FaultKind;
-use crate::night::{NOTICE, Stage, begin, replica};
+use crate::night::{Night, Stage};
 use crate::store::object;
 use crate::store::object::At as _;
 use crate::world::ACTION_NAMESPACE;
 
-/// What came of a round.
+/// The result of a round.
+pub type Round = Night<RoundEnd>;
+
+/// The final state of a round.
 #[derive(Debug)]
-pub struct Round {
-    /// The invariants that were broken.
-    pub violations: Vec<Violation>,
-    /// What is not as it must be in the end, in words.
+pub struct RoundEnd {
+    /// What is unfinished or unhealthy, as text.
     pub left: Vec<String>,
-    /// How often each kind of trouble was hit.
-    pub kinds: BTreeMap<FaultKind, u64>,
-    /// Hash over the whole trace.
-    pub hash: u64,
-    /// Virtual seconds.
-    pub seconds: i64,
-    /// The history, for further checks.
-    pub history: History,
     shape: Shape,
-    befell: Vec<(Timestamp, FaultKind)>,
+}
+
+impl RoundEnd {
+    pub(super) fn of(stage: &Stage, shape: &Shape, history: &History) -> Self {
+        Self { left: [left(stage, shape), undelivered(history)].concat(), shape: shape.clone() }
+    }
+}
+
+/// The last state of every Maintenance, including deleted ones, in order of creation.
+fn last_states(history: &History) -> Vec<&Value> {
+    let mut last: Vec<&Value> = Vec::new();
+    let written = history.steps.iter().flat_map(|step| changes(step, "maint.dev", "maintenances"));
+    for record in written.filter_map(|change| change.after.as_deref()) {
+        match last.iter_mut().find(|known| object::uid(known) == object::uid(record)) {
+            Some(known) => *known = record,
+            None => last.push(record),
+        }
+    }
+    last
+}
+
+/// Notifications lost with a deleted Maintenance. `notifications-delivered` checks only those that still exist.
+fn undelivered(history: &History) -> Vec<String> {
+    let deleted = last_states(history).into_iter().filter(|record| object::is_deleting(record));
+    deleted
+        .flat_map(|record| list(record, "/status/outbox"))
+        .filter(|entry| !history.mail.iter().any(|(id, _)| id == object::text(entry, "/id")))
+        .map(|entry| format!("nobody was told: {}", object::text(entry, "/text")))
+        .collect()
 }
 
 impl Round {
-    pub(super) fn of(stage: &Stage, shape: &Shape, initial: Objects) -> Self {
-        let left = left(stage, shape);
-        let mut inner = stage.cluster.lock();
-        let history = History { initial, steps: inner.trace.take(), mail: stage.mail.letters() };
-        let rules =
-            Rules { notice: NOTICE, secrets: vec![replica::SECRET.to_owned()], ..Rules::of(&stage.settings, begin()) };
-        let mut round = Self {
-            violations: [invariants::check_all(&rules, &history), invariants::check_rest(&rules, &history)].concat(),
-            left,
-            kinds: inner.faults.kinds().clone(),
-            hash: inner.trace.hash(),
-            seconds: stage.cluster.clock().now().duration_since(begin()).as_secs(),
-            history,
-            shape: shape.clone(),
-            befell: stage.befell.lock().unwrap_or_else(PoisonError::into_inner).clone(),
-        };
-        round.left.extend(round.untold());
-        round
-    }
-
-    /// The last state of every record, deleted ones too, in the order in which they were made.
-    fn records(&self) -> Vec<&Value> {
-        let mut last: Vec<&Value> = Vec::new();
-        let written = self.history.steps.iter().flat_map(|step| changes(step, "maint.dev", "maintenances"));
-        for record in written.filter_map(|change| change.after.as_deref()) {
-            match last.iter_mut().find(|known| object::uid(known) == object::uid(record)) {
-                Some(known) => *known = record,
-                None => last.push(record),
-            }
-        }
-        last
-    }
-
-    /// Messages that went with a record that was deleted in flight; `notifications-delivered` sees only the records that are left.
-    fn untold(&self) -> Vec<String> {
-        let deleted = self.records().into_iter().filter(|record| object::is_deleting(record));
-        deleted
-            .flat_map(|record| list(record, "/status/outbox"))
-            .filter(|entry| !self.history.mail.iter().any(|(id, _)| id == object::text(entry, "/id")))
-            .map(|entry| format!("nobody was told: {}", object::text(entry, "/text")))
-            .collect()
-    }
-
     /// Phase and outcome of each run.
     #[must_use]
     pub fn ends(&self) -> Vec<String> {
-        self.records().into_iter().map(end_of).collect()
+        last_states(&self.history).into_iter().map(end_of).collect()
     }
 
     /// What a person would read of the records, and what befell them, by time.
     #[must_use]
     pub fn story(&self) -> String {
-        let befell = self.befell.iter().map(|(at, kind)| (object::seconds(*at), format!("befell: {}", kind.name())));
+        let befell = self.injected.iter().map(|(at, kind)| (object::seconds(*at), format!("befell: {}", kind.name())));
         let (mut lines, mut ends): (Vec<_>, _) = (befell.collect(), Vec::new());
-        for record in self.records() {
+        for record in last_states(&self.history) {
             let name = object::name(record);
             for entry in list(record, "/status/timeline") {
                 let [at, phase, message] = ["/at", "/phase", "/message"].map(|field| object::text(entry, field));
@@ -99,7 +72,7 @@ impl Round {
         }
         lines.sort_by(|a, b| a.0.cmp(&b.0));
         let lines = lines.into_iter().map(|(at, what)| format!("{at} {what}"));
-        [format!("{:?}", self.shape)].into_iter().chain(lines).chain(ends).collect::<Vec<_>>().join("\n")
+        [format!("{:?}", self.end.shape)].into_iter().chain(lines).chain(ends).collect::<Vec<_>>().join("\n")
     }
 }
 

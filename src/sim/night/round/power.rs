@@ -9,20 +9,19 @@ use serde_json::json;
 
 use super::*;
 use crate::faults::Fault;
-use crate::night::Person;
+use crate::night::{Person, REPLICAS, begin};
 use crate::store::http::{Cut, Inner};
 use crate::store::proxy::Cell;
 use crate::world::fixture::LONGHORN_NAMESPACE;
-use crate::world::{LEARNER_ANNOTATION, START_ANNOTATION, World};
+use crate::world::{self, LEARNER_ANNOTATION, START_ANNOTATION, World};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// Plays a script once the service has adopted the cluster; no invariant may break, and the script must end.
 fn night(shell: Shell, script: impl AsyncFnOnce(&Stage)) -> Round {
     let shape = Shape { wanted: Vec::new(), strict: false, ..Shape::tight() };
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     let (plan, mut ended) = (Plan { seed: 1, ..Plan::default() }, false);
-    let round = runtime.expect("a runtime").block_on(live(shell, &shape, &plan, async |stage| {
+    let round = crate::sample::block_on(live(shell, &shape, &plan, async |stage| {
         all_is_proven(stage).await;
         assert_eq!(stage.mail.kinds(), ["post-check"], "the first day is one post-check");
         script(stage).await;
@@ -32,7 +31,7 @@ fn night(shell: Shell, script: impl AsyncFnOnce(&Stage)) -> Round {
         ended && round.violations.is_empty(),
         "{:?}\n{:?}\n{:#?}",
         round.violations,
-        round.left,
+        round.end.left,
         round.history.mail
     );
     round
@@ -81,7 +80,7 @@ fn a_planned_power_cycle_is_proven_under_the_halt_and_marked_after_it() {
         let round = night(shell, async |stage| {
             let person = Person::new(stage, "person");
             person.halts(true).await;
-            mishaps::power_cycle(stage, 2 * MINUTE).await;
+            inject::round::power_cycle(stage, 2 * MINUTE).await;
             assert_eq!(verdict(stage).await.0, Verdict::Clear);
             assert!(stage.with(|world, _, _| {
                 world.longhorn().expect("Longhorn").volumes.values().all(world::longhorn::Volume::is_whole)
@@ -152,7 +151,7 @@ fn with_one_fault_of_each_kind_left_it_is_red_and_that_fault_comes_first() {
     let mut firsts = Vec::new();
     for (id, leave) in LEFT {
         let round = night(Shell::Typed, async |stage| {
-            mishaps::power_cycle(stage, MINUTE).await;
+            inject::round::power_cycle(stage, MINUTE).await;
             sleep(Duration::from_millis(100)).await;
             stage.with(leave);
             let (verdict, findings) = verdict(stage).await;
@@ -171,7 +170,7 @@ fn with_one_fault_of_each_kind_left_it_is_red_and_that_fault_comes_first() {
 #[test]
 fn no_run_starts_while_it_is_red() {
     night(Shell::Typed, async |stage| {
-        mishaps::power_cycle(stage, MINUTE).await;
+        inject::round::power_cycle(stage, MINUTE).await;
         stage.with(|_, inner, _| stuck(inner, "exporter"));
         assert_eq!(verdict(stage).await.0, Verdict::Blocked);
         Person::new(stage, "person").asks("reboot", "pod", false).await;
@@ -210,7 +209,7 @@ fn a_pair_that_breaks_by_day_is_one_message_whoever_leads() {
         sleep(2 * MINUTE).await;
         let state = stage.object(&ObjectKey::new("", "configmaps", "maint", "maint-state")).expect("a state");
         assert!(object::text(&state, "/data/since").contains("KubeletUnreachable"), "{state}");
-        mishaps::kill_replicas(stage);
+        inject::kill_replicas(stage);
         sleep(3 * MINUTE).await;
         stage.with(|_, inner, _| inner.cells.clear());
         all_is_proven(stage).await;
@@ -225,7 +224,7 @@ fn a_leader_that_dies_at_any_write_is_continued() {
     for k in (1..=40).step_by(crate::sample::or_full(10, 1)) {
         let mut power_on = 0;
         let round = night(Shell::Typed, async |stage| {
-            mishaps::power_cycle(stage, MINUTE).await;
+            inject::round::power_cycle(stage, MINUTE).await;
             power_on = stage.cluster.lock().trace.steps().len();
             for name in REPLICAS {
                 let faults = &mut stage.cluster.lock().faults;

@@ -126,8 +126,8 @@ impl Shape {
         settings
     }
 
-    /// Makes the cluster, and the world that keeps it going.
-    pub(super) fn build(&self, inner: &mut Inner, seed: u64, now: Timestamp) -> World {
+    /// Creates the initial objects.
+    pub(super) fn prepare(&self, inner: &mut Inner, seed: u64, now: Timestamp) {
         fixture::three_servers(inner, seed, now);
         fixture::register_longhorn(&mut inner.store, now);
         if self.instances > 0 {
@@ -140,15 +140,19 @@ impl Shape {
         // One replica and no budget, as k3s has it.
         let metrics = fixture::application("kube-system", METRICS_SERVER, &json!({"k8s-app": METRICS_SERVER}), 1);
         objects.extend(metrics.into_iter().take(1));
+        objects.extend((0..self.volumes.len()).map(|index| user_of(&format!("data{index}"))));
+        for object in objects {
+            inner.store.seed(object, now);
+        }
+    }
+
+    /// Creates the controllers, including Longhorn.
+    pub(super) fn world(&self, inner: &Inner, seed: u64, now: Timestamp) -> World {
         let volumes = self.volumes.iter().enumerate().map(|(index, copies)| {
             let nodes: Vec<&str> = self.nodes.iter().cycle().skip(index).take(*copies).copied().collect();
             (format!("data{index}"), Volume::on(&nodes, now))
         });
         let longhorn = Longhorn::new(self.longhorn, volumes.collect());
-        objects.extend(longhorn.volumes.keys().map(|name| user_of(name)));
-        for object in objects {
-            inner.store.seed(object, now);
-        }
         let pace = world::Settings { reboot: self.reboot, resets_coredns: self.resets_coredns, ..cluster::pace() };
         let mut world = World::new(!seed.rotate_left(17), pace, &inner.store, now);
         world.install(longhorn, now);

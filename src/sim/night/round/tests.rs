@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 
 use super::*;
 use crate::invariants::views::{changes, is_eviction};
+use crate::night::begin;
 use crate::random::Random;
 
 /// Plays a round in which each node must be proven at the first try.
 fn undisturbed(shell: Shell, shape: &Shape) -> Round {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    let round = runtime.expect("a runtime").block_on(play(shell, shape, &Plan { seed: 1, ..Plan::default() }));
+    let round = crate::sample::block_on(play(shell, shape, &Plan { seed: 1, ..Plan::default() }));
     let story = round.story();
-    assert_eq!((&round.violations, &round.left), (&Vec::new(), &Vec::new()), "{story}");
+    assert_eq!((&round.violations, &round.end.left), (&Vec::new(), &Vec::new()), "{story}");
     assert_eq!(round.ends(), vec!["Succeeded Proven"; shape.wanted.len()], "{story}");
     assert!(!story.contains("Held"), "{story}");
     round

@@ -2,8 +2,8 @@
 
 use super::scenarios::check;
 use super::*;
-use crate::faults::EvictionChances;
-use crate::night::troubles::Trouble;
+use crate::faults::FaultKind;
+use crate::night::inject::workloads::Trouble;
 use crate::sweep::{hot, wrongs};
 
 /// Nights by chance unless more are asked for: `MAINT_SIM_DRAIN_NIGHTS=2000 cargo test --release -p maint-sim
@@ -39,7 +39,7 @@ fn a_drain_that_waits_costs_few_requests_and_no_writes() {
     const MINUTES: i64 = 8;
     let night = night(&WAITS(), &Plan { seed: 1, ..Plan::default() });
     let turned = |phase: &str| {
-        let status = night.record.as_ref().and_then(|record| record.status.clone()).expect("a status");
+        let status = night.record().and_then(|record| record.status.clone()).expect("a status");
         let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase).expect("the phase");
         entry.at.instant().expect("a time")
     };
@@ -175,16 +175,20 @@ fn by_seed(seed: u64) -> (&'static Scenario, Plan) {
     let scenario = Scenario::named(name).expect("a scenario");
     let troubles = Trouble::draw(&mut random);
     let mut often = |most: usize| [0, 1, 5, 20, 60, 200][usize::try_from(random.below(6)).unwrap_or(0).min(most)];
-    let evictions = EvictionChances {
-        throttled: often(5),
-        timeout: often(5),
-        conflict: often(5),
-        lose_answer: often(5),
-        hang_after: often(5),
-        hang_before: often(4),
-        delay: often(5),
-    };
-    let chances = Chances { unavailable: often(2), lose_answer: often(2), delay: often(2), ..Chances::default() };
+    let evictions = Chances::of([
+        (FaultKind::EvictionThrottled, often(5)),
+        (FaultKind::EvictionTimeout, often(5)),
+        (FaultKind::EvictionConflict, often(5)),
+        (FaultKind::EvictionLostAnswer, often(5)),
+        (FaultKind::EvictionHangAfter, often(5)),
+        (FaultKind::EvictionHangBefore, often(4)),
+        (FaultKind::EvictionDelay, often(5)),
+    ]);
+    let chances = Chances::of([
+        (FaultKind::Unavailable, often(2)),
+        (FaultKind::LostAnswer, often(2)),
+        (FaultKind::Delay, often(2)),
+    ]);
     let (chaos, havoc) = (Duration::from_secs(60 + random.below(240)), random.below(3) == 0);
     (scenario, Plan { seed, chances, evictions, troubles, chaos, havoc, ..Plan::default() })
 }

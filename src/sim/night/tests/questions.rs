@@ -152,8 +152,7 @@ fn requests(cluster: &Cluster, client: &str) -> (usize, usize) {
 }
 
 fn run(test: impl Future<Output = ()>) {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    runtime.expect("a runtime").block_on(test);
+    sample::block_on(test);
 }
 
 /// The test in each shell, in a cluster of its own.
@@ -261,11 +260,11 @@ fn an_api_that_is_away_slow_or_silent_is_a_no_within_the_budget() {
             match fault {
                 Err(cut) => cluster.cut(0, cut),
                 Ok(Fault::Refuse(_)) => {
-                    let chances = Chances { unavailable: 1000, ..Chances::default() };
+                    let chances = Chances::of([(FaultKind::Unavailable, 1000)]);
                     cluster.lock().faults = Faults::seeded(1, chances, &["one"]);
                 }
                 Ok(_) => {
-                    let chances = Chances { delay: 1000, ..Chances::default() };
+                    let chances = Chances::of([(FaultKind::Delay, 1000)]);
                     cluster.lock().faults = Faults::seeded(1, chances, &["one"]);
                 }
             }

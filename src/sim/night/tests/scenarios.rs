@@ -53,14 +53,14 @@ fn a_first_leader_on_the_target_hands_over_at_once() {
 #[test]
 fn unattended_nights_keep_to_their_window() {
     let turns = |night: &Night, phase: &str| {
-        let status = night.record.as_ref().and_then(|record| record.status.clone()).expect("a status");
+        let status = night.record().and_then(|record| record.status.clone()).expect("a status");
         let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase);
         entry.unwrap_or_else(|| panic!("never {phase}: {}", story(night))).at.to_string()
     };
     // It wakes at the very second, without having looked every few seconds before.
     let opens = check(Scenario::named("window-opens").expect("a scenario"));
     assert_eq!(turns(&opens, "Cordoning"), "2026-11-30T02:03:00Z", "{}", story(&opens));
-    let window = opens.record.as_ref().and_then(|record| record.status.as_ref()?.window.clone()).expect("a window");
+    let window = opens.record().and_then(|record| record.status.as_ref()?.window.clone()).expect("a window");
     assert_eq!((window.opening.as_str(), window.ends_at.as_str()), ("night-2026-11-30", "2026-11-30T06:00:00Z"));
     let closes = check(Scenario::named("window-closes").expect("a scenario"));
     let backed_out = turns(&closes, "BackingOut");
@@ -98,7 +98,7 @@ fn a_record_that_is_deleted_in_flight_goes_only_when_its_end_is_told() {
     let scenario = Scenario { script: |stage| Box::pin(script(stage)), ..scenario::WELL };
     let night = night(&scenario, &Plan { seed: 1, ..Plan::default() });
     assert!(night.history.mail.iter().any(|(_, text)| text.starts_with("n1 is done")), "{:#?}", night.history.mail);
-    assert_eq!((night.record, night.violations), (None, Vec::new()));
+    assert_eq!((night.record(), night.violations), (None, Vec::new()));
 }
 
 #[test]

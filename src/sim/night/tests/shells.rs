@@ -29,7 +29,7 @@ fn without_hashes(line: &str) -> String {
 /// What each client, the world among them, wrote: when, what, with what answer and what effect.
 fn writes(night: &Night) -> BTreeMap<String, Vec<String>> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    let uid = night.record.as_ref().and_then(|record| record.metadata.uid.clone()).expect("the record is there");
+    let uid = night.record().and_then(|record| record.metadata.uid.clone()).expect("the record is there");
     for step in night.history.steps.iter().filter(|step| !matches!(step.verb, "get" | "list" | "watch")) {
         let Step { at, verb, path, code, .. } = step;
         let body = step.body.as_ref().map_or(Value::Null, |body| without_versions(body));

@@ -38,7 +38,8 @@ fn the_next_node_begins_as_soon_as_the_run_before_it_is_over() {
     for name in crate::sample::or_full(vec!["in-order"], vec!["in-order", "nobody-hears"]) {
         let night = check(name);
         let at = |phase: &str| {
-            let entries = night.records.iter().flat_map(|record| record.status.iter().flat_map(|one| &one.timeline));
+            let entries =
+                night.end.records.iter().flat_map(|record| record.status.iter().flat_map(|one| &one.timeline));
             let mut at: Vec<Timestamp> = entries
                 .filter(|entry| entry.phase.as_str() == phase)
                 .map(|entry| entry.at.instant().expect("a time"))

@@ -12,8 +12,7 @@ use crate::sweep::kured_wrongs;
 const NIGHTS: u64 = 150;
 
 fn night_by_chance(seed: u64) -> KuredNight {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
-    runtime.expect("a runtime").block_on(play_by_chance(Shell::Typed, &Chaos::of(seed)))
+    sample::block_on(play_by_chance(Shell::Typed, &Chaos::of(seed)))
 }
 
 /// What is wrong with a night.
@@ -27,7 +26,7 @@ fn wrongs(night: &KuredNight) -> Vec<String> {
 struct Tally {
     bad: Vec<String>,
     ends: BTreeMap<String, u64>,
-    befell: BTreeMap<String, u64>,
+    injected: BTreeMap<String, u64>,
     steps: usize,
 }
 
@@ -40,8 +39,8 @@ impl Tally {
         for run in night.runs() {
             *self.ends.entry(format!("{} {}", run.phase, run.outcome)).or_default() += 1;
         }
-        for (_, what) in &night.befell {
-            *self.befell.entry(format!("{what:?}")).or_default() += 1;
+        for (_, what) in &night.injected {
+            *self.injected.entry(format!("{what:?}")).or_default() += 1;
         }
         self.steps += night.history.steps.len();
     }
@@ -65,18 +64,18 @@ fn chance_over_kured_breaks_nothing_and_leaves_nothing() {
     let mut all = Tally::default();
     std::thread::scope(|scope| {
         for half in [scope.spawn(play), scope.spawn(play)] {
-            let Tally { bad, ends, befell, steps } = half.join().expect("no panic");
+            let Tally { bad, ends, injected, steps } = half.join().expect("no panic");
             all.bad.extend(bad);
             all.steps += steps;
             for (key, count) in ends {
                 *all.ends.entry(key).or_default() += count;
             }
-            for (key, count) in befell {
-                *all.befell.entry(key).or_default() += count;
+            for (key, count) in injected {
+                *all.injected.entry(key).or_default() += count;
             }
         }
     });
-    println!("{:#?}\n{:#?}\n{} steps", all.ends, all.befell, all.steps);
+    println!("{:#?}\n{:#?}\n{} steps", all.ends, all.injected, all.steps);
     println!("figure kured.violations {} count", all.bad.len());
     assert!(all.bad.is_empty(), "{} bad nights\n{}", all.bad.len(), all.bad.join("\n\n"));
     println!("figure kured.nights {nights} nights");

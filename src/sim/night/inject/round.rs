@@ -7,40 +7,39 @@ use maint_core::config::{Mode, Settings};
 use maint_engine::request::Field;
 use serde_json::Value;
 
-use super::duty::RESTART;
-use super::{LOOK, Shape, is_active, node_of, records};
+use super::{generator, inject, kill_replicas, seconds};
 use crate::clock::sleep;
+use crate::faults::{Family, FaultKind};
 use crate::invariants::views::{boot_id, in_flight, is_cordoned, label, phase};
-use crate::kinds::FaultKind;
-use crate::night::{Person, REPLICAS, Stage, acts};
+use crate::night::round::{LOOK, RESTART, Shape, is_active, node_of, records};
+use crate::night::{Person, Stage};
 use crate::random::Random;
 use crate::store::{ObjectKey, object};
 use crate::world::fixture::{self, METRICS_SERVER};
 
-/// Looks for the moment that a mishap needs before it is given up.
+/// Looks for the moment that an event needs before it is given up.
 const LOOKS: usize = 60;
 
 /// Lets one thing after another befall the round for as long as its plan says; then requests go well again.
-pub(super) async fn reign(stage: &Stage, shape: &Shape) {
-    let (clock, mut random) = (stage.cluster.clock(), Random::new(stage.plan.seed ^ 0x5eed_cafe));
+pub(crate) async fn run(stage: &Stage, shape: &Shape) {
+    let (clock, mut random) = (stage.cluster.clock(), generator(stage));
     let end = clock.now() + stage.plan.chaos;
     loop {
-        sleep(Duration::from_secs(1 + random.below(20))).await;
+        sleep(seconds(&mut random, 1, 20)).await;
         if clock.now() >= end {
             return stage.cluster.lock().faults.heal();
         }
         let Some(kind) = random.pick(&stage.plan.acts) else { continue };
-        if acts::ALL.contains(&kind) {
-            acts::act(stage, kind, &mut random).await;
+        if kind.is_event_of(Family::Plain) {
+            inject(stage, kind, &mut random).await;
         } else {
-            let (node, lasts) =
-                (random.pick(shape.nodes).unwrap_or_default(), Duration::from_secs(5 + random.below(50)));
-            Mishap { stage, kind, node, lasts, person: Person::new(stage, "colleague") }.happens(&mut random).await;
+            let (node, lasts) = (random.pick(shape.nodes).unwrap_or_default(), seconds(&mut random, 5, 50));
+            Event { stage, kind, node, lasts, person: Person::new(stage, "colleague") }.inject(&mut random).await;
         }
     }
 }
 
-struct Mishap<'a> {
+struct Event<'a> {
     stage: &'a Stage,
     kind: FaultKind,
     node: &'a str,
@@ -48,9 +47,9 @@ struct Mishap<'a> {
     person: Person<'a>,
 }
 
-impl Mishap<'_> {
+impl Event<'_> {
     /// None where it found nothing to befall.
-    async fn happens(&self, random: &mut Random) -> Option<()> {
+    async fn inject(&self, random: &mut Random) -> Option<()> {
         let (stage, node) = (self.stage, self.node);
         match self.kind {
             FaultKind::NeverBack => return self.never_back().await,
@@ -74,7 +73,7 @@ impl Mishap<'_> {
                 let before = stage.mail.refused();
                 stage.mail.set_away(true);
                 if self.awaited(|_| stage.mail.refused() > before).await.is_some() {
-                    stage.befalls(self.kind);
+                    stage.record_fault(self.kind, true);
                 }
                 sleep(self.lasts).await;
                 stage.mail.set_away(false);
@@ -91,7 +90,7 @@ impl Mishap<'_> {
             }
             _ => return None,
         }
-        stage.befalls(self.kind);
+        stage.record_fault(self.kind, true);
         Some(())
     }
 
@@ -124,7 +123,7 @@ impl Mishap<'_> {
         let is_down = |record: &Value| self.stage.with(|world, _, _| world.is_down(node_of(record)));
         let record = self.awaited(|record| phase(record) == "Returning" && is_down(record)).await?;
         self.stage.with(|world, inner, now| world.power_off(inner, node_of(&record), now));
-        self.stage.befalls(self.kind);
+        self.stage.record_fault(self.kind, true);
         self.awaited(|record| phase(record) == "Held").await;
         sleep(self.lasts).await;
         self.stage.with(|world, _, now| world.power_on(node_of(&record), now));
@@ -145,7 +144,7 @@ impl Mishap<'_> {
     async fn cordon(&self) -> Option<()> {
         (!self.is_cordoned(self.node)).then_some(())?;
         self.person.cordons(self.node, true).await;
-        self.stage.befalls(self.kind);
+        self.stage.record_fault(self.kind, true);
         sleep(self.lasts).await;
         if self.person.has_cordoned(self.node) {
             self.person.cordons(self.node, false).await;
@@ -188,7 +187,7 @@ impl Mishap<'_> {
             _ => (settings.run.drain_timeout_seconds, settings.run.return_timeout_seconds) = (5, 5),
         }
         self.run()?;
-        self.stage.befalls(self.kind);
+        self.stage.record_fault(self.kind, true);
         self.roll_out(Some(settings));
         // Long enough for a new process to lead.
         sleep(Duration::from_secs(45) + self.lasts).await;
@@ -203,14 +202,8 @@ impl Mishap<'_> {
     }
 }
 
-pub(super) fn kill_replicas(stage: &Stage) {
-    for name in REPLICAS {
-        stage.cluster.lock().faults.stop(name);
-    }
-}
-
 /// Every node and the service go down at once; after a while the power is back.
-pub(super) async fn power_cycle(stage: &Stage, dark: Duration) {
+pub(crate) async fn power_cycle(stage: &Stage, dark: Duration) {
     let nodes: Vec<String> =
         stage.cluster.lock().store.all("", "nodes").map(|node| object::name(node).to_owned()).collect();
     for node in &nodes {

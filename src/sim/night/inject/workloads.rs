@@ -6,9 +6,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::TARGET;
+use crate::faults::FaultKind;
 use crate::invariants::History;
-use crate::kinds::FaultKind;
+use crate::night::TARGET;
 use crate::random::Random;
 use crate::store::http::Inner;
 use crate::store::{ObjectKey, Webhook};
@@ -192,7 +192,7 @@ pub fn distinct(mut drawn: Vec<Trouble>) -> Vec<Trouble> {
 
 /// How often each kind of trouble was hit, with what made the drain hard: it was if the service asked for such a pod's
 /// eviction, or for any where it slows all.
-pub(super) fn met(
+pub(crate) fn met(
     troubles: &[Trouble],
     history: &History,
     others: &BTreeMap<FaultKind, u64>,
