@@ -8,9 +8,9 @@ mod work;
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use maint_engine::client::install_crypto_provider;
+use maint_sim::batch::{self, Drawn};
 use maint_sim::faults::Family;
-use maint_sim::night::Shell;
-use maint_sim::sweep::{self, Drawn};
+use maint_sim::scenarios::Transport;
 
 use super::{Common, Exit, Failure, Output, terminal};
 use work::{Work, Worked};
@@ -55,13 +55,13 @@ impl Sim {
         let Some(last) = last else {
             return Err(Failure::usage("there are not so many seeds from this one on; choose a smaller --seed").into());
         };
-        let shell = if self.api_shell { Shell::Api } else { Shell::Typed };
+        let transport = if self.api_shell { Transport::Api } else { Transport::Typed };
         let jobs = self.jobs.map_or_else(|| std::thread::available_parallelism().map_or(1, usize::from), usize::from);
         let family = self.family.as_deref().and_then(Family::named);
-        let work = Work { shell, family, first: self.seed, last, jobs, tells: self.nights == 1 };
+        let work = Work { transport, family, first: self.seed, last, jobs, tells: self.nights == 1 };
         let mut worked = work.run().await?;
         if !worked.interrupted {
-            worked.shrink(shell).await?;
+            worked.shrink(transport).await?;
         }
         match common.output {
             Output::Json => terminal::json(&tell::document(&work, &worked))?,
@@ -82,8 +82,8 @@ fn exit(worked: &Worked) -> Exit {
 }
 
 /// Plays one night; how long that took the thread that did it.
-fn play(work: &Work, seed: u64) -> std::io::Result<(sweep::Outcome, std::time::Duration)> {
+fn simulate(work: &Work, seed: u64) -> std::io::Result<(batch::Outcome, std::time::Duration)> {
     let watch = work::Stopwatch::start();
-    let outcome = sweep::play(work.shell, &Drawn::within(work.family, seed), work.tells)?;
+    let outcome = batch::simulate(work.transport, &Drawn::within(work.family, seed), work.tells)?;
     Ok((outcome, watch.read()))
 }

@@ -112,8 +112,8 @@ pub async fn run_all(client: kube::Client, capabilities: &Capabilities) -> Vec<(
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::apiserver::http::Cluster;
     use crate::clock::Clock;
-    use crate::store::http::Cluster;
     use serde_json::json;
 
     #[tokio::test(start_paused = true)]

@@ -23,11 +23,11 @@ use maint_core::config::{PodAction, Settings, Window};
 pub use narrator::{Line, Voice};
 pub use stories::{STORIES, Story};
 
+use crate::apiserver::ObjectKey;
+use crate::apiserver::http::Inner;
 use crate::clock::sleep;
-use crate::night::kured::{KuredEnd, KuredNight, NODES, Scene};
-use crate::night::{Plan, Shell};
-use crate::store::ObjectKey;
-use crate::store::http::Inner;
+use crate::scenarios::kured::{KuredEnd, KuredResult, KuredSimulation, NODES};
+use crate::scenarios::{Plan, Transport};
 use crate::trace::Step;
 use door::Door;
 use narrator::{Narrator, STORY};
@@ -73,7 +73,7 @@ pub struct Outcome {
     /// When it was over.
     pub at: Timestamp,
     /// The night itself.
-    pub night: KuredNight,
+    pub night: KuredResult,
 }
 
 /// The runtime of a night: one thread, and time that stands still until everybody waits.
@@ -87,7 +87,7 @@ pub fn runtime() -> io::Result<tokio::runtime::Runtime> {
 /// A night that is told.
 pub struct Demo<'a> {
     story: &'a Story,
-    scene: Scene,
+    sim: KuredSimulation,
     begin: Timestamp,
     pacer: Pacer,
     door: Option<&'a Door>,
@@ -112,15 +112,15 @@ impl<'a> Demo<'a> {
                 move_in(inner, &door.addresses());
             });
         }
-        let scene = Scene::new(Shell::Api, setup, &plan());
-        let pacer = Pacer::new(scene.stage.cluster.clock(), pace);
-        Self { story, scene, begin, pacer, door }
+        let sim = KuredSimulation::new(Transport::Api, setup, &plan());
+        let pacer = Pacer::new(sim.base.cluster.clock(), pace);
+        Self { story, sim, begin, pacer, door }
     }
 
     /// The settings of the service.
     #[must_use]
     pub fn settings(&self) -> &Settings {
-        &self.scene.stage.settings
+        &self.sim.base.settings
     }
 
     /// Plays the story to its end, and goes on as long as the audience stays.
@@ -132,7 +132,7 @@ impl<'a> Demo<'a> {
         let script = async { ended = self.tell(audience).await };
         let door = async {
             match self.door {
-                Some(door) => door.open(&self.scene.stage.cluster).await,
+                Some(door) => door.open(&self.sim.base.cluster).await,
                 None => std::future::pending().await,
             }
         };
@@ -140,32 +140,32 @@ impl<'a> Demo<'a> {
             biased;
             () = self.pacer.run() => {}
             result = door => result?,
-            () = self.scene.stage.drive(script) => {}
+            () = self.sim.base.drive(script) => {}
         }
         ended
     }
 
     async fn tell(&self, audience: &mut impl Audience) -> io::Result<Outcome> {
-        let baseline = self.scene.stage.start();
+        let baseline = self.sim.base.start();
         let teller = RefCell::new(Teller { audience, narrator: Narrator::default(), cursor: 0, told: Vec::new() });
         let limit = self.begin + self.story.lasts() + AFTER_THE_STORY;
         let left = limit.duration_since(self.now());
         let at_rest = tokio::select! {
             biased;
-            result = listen(&teller, &self.scene) => return Err(result),
-            () = self.story.scenario.play(&self.scene) => true,
+            result = listen(&teller, &self.sim) => return Err(result),
+            () = self.story.scenario.run_script(&self.sim) => true,
             () = sleep(left.unsigned_abs()) => false,
         };
         let mut teller = teller.into_inner();
-        teller.look(&self.scene)?;
-        let night = self.scene.stage.finish(baseline, at_rest, |history| KuredEnd::of(&self.scene, history));
+        teller.look(&self.sim)?;
+        let night = self.sim.base.finish(baseline, at_rest, |history| KuredEnd::of(&self.sim, history));
         let mut differences = self.story.scenario.differences(&night);
         differences.extend(self.story.untold(&teller.told));
         let report = night.end.reports.first().cloned();
         let outcome = Outcome { differences, report, at: self.now(), night };
         if self.door.is_some() {
             // Nobody reads the trace any more.
-            self.scene.stage.cluster.lock().trace.keep(false);
+            self.sim.base.cluster.lock().trace.keep(false);
             self.pacer.set(Pace::Machine);
             while self.pacer.is_behind() {
                 sleep(LOOK).await;
@@ -176,7 +176,7 @@ impl<'a> Demo<'a> {
     }
 
     fn now(&self) -> Timestamp {
-        self.scene.stage.cluster.clock().now()
+        self.sim.base.cluster.clock().now()
     }
 }
 
@@ -205,11 +205,11 @@ struct Teller<'a, A> {
 }
 
 impl<A: Audience> Teller<'_, A> {
-    fn look(&mut self, scene: &Scene) -> io::Result<()> {
-        let now = scene.stage.cluster.clock().now();
+    fn look(&mut self, sim: &KuredSimulation) -> io::Result<()> {
+        let now = sim.base.cluster.clock().now();
         let mut lines = Vec::new();
         {
-            let inner = scene.stage.cluster.lock();
+            let inner = sim.base.cluster.lock();
             let steps = inner.trace.steps();
             for step in steps.get(self.cursor..).unwrap_or_default() {
                 lines.extend(self.narrator.step(step));
@@ -217,7 +217,7 @@ impl<A: Audience> Teller<'_, A> {
             self.cursor = steps.len();
         }
         for node in NODES {
-            lines.extend(self.narrator.log(node, &scene.kureds.log(node), now));
+            lines.extend(self.narrator.log(node, &sim.kureds.log(node), now));
         }
         // Those of one look come from several sources; equal times keep their order.
         lines.sort_by_key(|line| line.at);
@@ -230,21 +230,21 @@ impl<A: Audience> Teller<'_, A> {
 }
 
 /// Looks and tells, until nobody hears it.
-async fn listen<A: Audience>(teller: &RefCell<Teller<'_, A>>, scene: &Scene) -> io::Error {
+async fn listen<A: Audience>(teller: &RefCell<Teller<'_, A>>, sim: &KuredSimulation) -> io::Error {
     loop {
-        if let Err(error) = teller.borrow_mut().look(scene) {
+        if let Err(error) = teller.borrow_mut().look(sim) {
             return error;
         }
         sleep(LOOK).await;
     }
 }
 
-impl Scene {
+impl KuredSimulation {
     /// The narrator says something.
     fn says(&self, text: &str) {
-        let mut step = Step::act(STORY, self.stage.cluster.clock().now());
+        let mut step = Step::act(STORY, self.base.cluster.clock().now());
         text.clone_into(&mut step.path);
-        self.stage.cluster.lock().trace.push(step);
+        self.base.cluster.lock().trace.push(step);
     }
 }
 

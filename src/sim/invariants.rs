@@ -29,7 +29,7 @@ use maint_core::config::Settings;
 use maint_core::windows;
 use serde_json::Value;
 
-use crate::store::ObjectKey;
+use crate::apiserver::ObjectKey;
 use crate::trace::{Step, Trace};
 
 /// Further than that from its begin no opening of a window matters to a night.

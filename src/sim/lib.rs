@@ -3,21 +3,21 @@
 //! Everything is deterministic: one seed and paused time give the same night, byte for byte. So there is no clock
 //! but [`clock::Clock`], no chance but [`random::Random`], and no unordered map.
 
+pub mod apiserver;
+pub mod batch;
 pub mod clock;
+pub mod cluster;
 pub mod conformance;
 pub mod demo;
-pub mod doubles;
+pub mod fakes;
 pub mod faults;
 pub mod invariants;
-pub mod night;
 #[cfg(test)]
 #[cfg(feature = "planted")]
-mod planted;
+mod mutants;
 pub mod random;
 #[cfg(test)]
 mod sample;
-pub mod store;
-pub mod sweep;
+pub mod scenarios;
 pub mod trace;
 pub mod typed;
-pub mod world;

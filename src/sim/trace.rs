@@ -5,9 +5,9 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use serde_json::Value;
 
+use crate::apiserver::Change;
+use crate::apiserver::request::{Request, Target};
 use crate::random::{FNV_OFFSET, fnv1a};
-use crate::store::Change;
-use crate::store::request::{Request, Target};
 
 /// One request, or one act of the world.
 #[derive(Debug, Clone)]

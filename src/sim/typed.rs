@@ -30,8 +30,8 @@ pub use records::TypedRecords;
 pub use servers::{TypedServer, TypedServers};
 pub use watches::TypedWatches;
 
-use crate::store::http::{Cluster, Inner};
-use crate::store::passage::{Passage, Served};
+use crate::apiserver::http::{Cluster, Inner};
+use crate::apiserver::passage::{Passage, Served};
 
 /// A client's ways to the API: the one that answered last is taken, as with the real client.
 #[derive(Clone)]

@@ -3,10 +3,10 @@
 use std::fmt::Write as _;
 
 use maint_core::api::names;
+use maint_sim::batch::{Drawn, Outcome, Shrunk, Wrong};
 use maint_sim::faults::FaultKind;
 use maint_sim::invariants::Invariant;
-use maint_sim::night::Shell;
-use maint_sim::sweep::{Drawn, Outcome, Shrunk, Wrong};
+use maint_sim::scenarios::Transport;
 use serde_json::{Value, json};
 
 use super::work::{Work, Worked};
@@ -16,16 +16,16 @@ fn seconds(time: std::time::Duration) -> String {
     format!("{:.2} s", time.as_secs_f64())
 }
 
-const fn shell(shell: Shell) -> &'static str {
-    match shell {
-        Shell::Api => "api",
-        Shell::Typed => "typed",
+const fn transport(transport: Transport) -> &'static str {
+    match transport {
+        Transport::Api => "api",
+        Transport::Typed => "typed",
     }
 }
 
 /// The command that plays a night again and tells it.
 fn again(work: &Work, seed: u64) -> String {
-    let flag = if work.shell == Shell::Api { " --api-shell" } else { "" };
+    let flag = if work.transport == Transport::Api { " --api-shell" } else { "" };
     let family = work.family.map(|family| format!(" --family {}", family.name())).unwrap_or_default();
     format!("maint sim --nights 1 --seed {seed}{family}{flag}")
 }
@@ -128,7 +128,7 @@ pub fn document(work: &Work, worked: &Worked) -> Value {
     json!({
         "apiVersion": names::OUTPUT_API_VERSION,
         "kind": "Simulation",
-        "shell": shell(work.shell),
+        "shell": transport(work.transport),
         "firstSeed": work.first,
         "lastSeed": work.last,
         "interrupted": worked.interrupted,

@@ -7,14 +7,14 @@ use std::time::Duration;
 
 use maint_core::jiff::Timestamp;
 use maint_engine::runtime::Clock;
+use maint_sim::batch::{self, Outcome, Shrunk, Tally};
 use maint_sim::faults::Family;
-use maint_sim::night::Shell;
-use maint_sim::sweep::{self, Outcome, Shrunk, Tally};
+use maint_sim::scenarios::Transport;
 use tokio::sync::mpsc;
 
 use super::super::interrupt::Interrupts;
 use super::super::terminal;
-use super::play;
+use super::simulate;
 
 /// Outcomes that wait to be counted.
 const WAITING: usize = 64;
@@ -27,7 +27,7 @@ const PROGRESS: u64 = 25;
 #[derive(Debug, Clone, Copy)]
 pub struct Work {
     /// How the cluster is reached.
-    pub shell: Shell,
+    pub transport: Transport,
     /// The one family that is played; none for all.
     pub family: Option<Family>,
     /// The first seed.
@@ -112,7 +112,7 @@ impl Work {
             if seed > self.last || seed < self.first {
                 break;
             }
-            if sender.blocking_send(play(self, seed)?).is_err() {
+            if sender.blocking_send(simulate(self, seed)?).is_err() {
                 break;
             }
         }
@@ -142,10 +142,10 @@ impl Worked {
     ///
     /// # Errors
     /// If a runtime cannot be had.
-    pub async fn shrink(&mut self, shell: Shell) -> anyhow::Result<()> {
+    pub async fn shrink(&mut self, transport: Transport) -> anyhow::Result<()> {
         let first: Vec<Outcome> = self.tally.bad.values().take(SHRUNK).cloned().collect();
         for bad in first {
-            self.shrunk.push(tokio::task::spawn_blocking(move || sweep::shrink(shell, &bad)).await??);
+            self.shrunk.push(tokio::task::spawn_blocking(move || batch::shrink(transport, &bad)).await??);
         }
         Ok(())
     }

@@ -12,8 +12,8 @@ use rcgen::{BasicConstraints, CertificateParams, IsCa, Issuer, KeyPair};
 use rustls::pki_types::{PrivateKeyDer, PrivatePkcs8KeyDer};
 use tokio_rustls::TlsAcceptor;
 
-use crate::store::http::Cluster;
-use crate::store::serve;
+use crate::apiserver::http::Cluster;
+use crate::apiserver::serve;
 
 /// Where API servers listen, as maint expects it without a configuration.
 const PORT: u16 = 6443;

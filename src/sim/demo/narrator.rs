@@ -245,7 +245,7 @@ mod tests {
     use maint_core::api::record::{MaintenanceSpec, MaintenanceStatus, TimelineEntry};
 
     use super::*;
-    use crate::store::{Change, ObjectKey};
+    use crate::apiserver::{Change, ObjectKey};
 
     fn at() -> Timestamp {
         "2026-11-30T02:00:00Z".parse().expect("a time")

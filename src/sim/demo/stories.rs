@@ -13,13 +13,13 @@ use serde_json::json;
 
 use super::narrator::Line;
 use super::{BEFORE_THE_WINDOW, windows};
+use crate::apiserver::proxy::Cell;
+use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
-use crate::night::inject::workloads::Trouble;
-use crate::night::kured::Scene;
-use crate::night::kured::scenario::{GHOST, NOBODY, Scenario, WELL, longhorn, rebuilding, seed};
-use crate::store::proxy::Cell;
-use crate::store::{ObjectKey, object};
-use crate::world::fixture;
+use crate::cluster::fixture;
+use crate::scenarios::inject::workloads::WorkloadFault;
+use crate::scenarios::kured::KuredSimulation;
+use crate::scenarios::kured::scenario::{GHOST, NOBODY, Scenario, WELL, longhorn, rebuilding, seed};
 
 /// A night that can be told.
 pub struct Story {
@@ -91,7 +91,7 @@ pub const STORIES: &[Story] = &[
         minutes: 18,
         scenario: Scenario {
             prepare: rebuilding,
-            script: |scene| Box::pin(night(scene)),
+            script: |sim| Box::pin(night(sim)),
             ends: &[
                 ("n1", "Succeeded", "Proven"),
                 ("n2", "Pending", ""),
@@ -153,7 +153,7 @@ pub const STORIES: &[Story] = &[
         about: "a pod on n1 does not end: the drain is given up, everything is put back, nobody else starts",
         minutes: 14,
         scenario: Scenario {
-            prepare: |inner, now| Trouble::Stuck.prepare(inner, now),
+            prepare: |inner, now| WorkloadFault::Stuck.prepare(inner, now),
             ends: &[
                 ("n1", "Failed", "DrainDeadline"),
                 ("n1", "Pending", ""),
@@ -175,7 +175,7 @@ pub const STORIES: &[Story] = &[
         about: "n1 does not come back from its reboot: held, a page, a person at the power switch",
         minutes: 16,
         scenario: Scenario {
-            script: |scene| Box::pin(no_return(scene)),
+            script: |sim| Box::pin(no_return(sim)),
             ends: &[("n1", "Succeeded", "Proven"), ("n2", "Pending", ""), ("n3", "Pending", "")],
             boots: [1, 0, 0],
             grants: (1, 0),
@@ -189,7 +189,7 @@ pub const STORIES: &[Story] = &[
     Story {
         name: "leader-dies",
         about: "the leading replica is killed in the middle of a run, and the other one finishes it",
-        scenario: Scenario { script: |scene| Box::pin(leader_dies(scene)), ..QUIET.scenario },
+        scenario: Scenario { script: |sim| Box::pin(leader_dies(sim)), ..QUIET.scenario },
         tells: &["is killed", "3 nodes maintained and proven"],
         ..QUIET
     },
@@ -198,7 +198,7 @@ pub const STORIES: &[Story] = &[
         about: "kured's lock names a node that is long gone: nobody starts, and the report names it",
         minutes: 10,
         scenario: Scenario {
-            prepare: |inner, _| crate::night::kured::hold_lock(inner, GHOST),
+            prepare: |inner, _| crate::scenarios::kured::hold_lock(inner, GHOST),
             says: &["3 nodes waiting", "KuredLockHeld", "n9"],
             lock: "n9",
             ..IDLE
@@ -209,7 +209,7 @@ pub const STORIES: &[Story] = &[
     Story {
         name: "halt",
         about: "a person halts everything when a node was just drained, and lets it go on later",
-        scenario: Scenario { script: |scene| Box::pin(halt(scene)), ..QUIET.scenario },
+        scenario: Scenario { script: |sim| Box::pin(halt(sim)), ..QUIET.scenario },
         tells: &["maint halt", "maint unhalt", "3 nodes maintained and proven"],
         ..QUIET
     },
@@ -234,30 +234,30 @@ const LOOK: Duration = Duration::from_millis(500);
 const PERSON: Duration = Duration::from_secs(150);
 
 /// The phase of a node's run; empty without one.
-fn phase(scene: &Scene, node: &str) -> String {
-    let inner = scene.stage.cluster.lock();
+fn phase(sim: &KuredSimulation, node: &str) -> String {
+    let inner = sim.base.cluster.lock();
     let mut records = inner.store.all("maint.dev", "maintenances");
     let found = records.find(|record| object::text(record, "/spec/nodeName") == node);
     found.map_or_else(String::new, |record| object::text(record, "/status/phase").to_owned())
 }
 
-async fn until(scene: &Scene, holds: impl Fn(&Scene) -> bool) {
-    while !holds(scene) {
+async fn until(sim: &KuredSimulation, holds: impl Fn(&KuredSimulation) -> bool) {
+    while !holds(sim) {
         sleep(LOOK).await;
     }
 }
 
-async fn until_phase(scene: &Scene, node: &str, wanted: &str) {
-    until(scene, |scene| phase(scene, node) == wanted).await;
+async fn until_phase(sim: &KuredSimulation, node: &str, wanted: &str) {
+    until(sim, |sim| phase(sim, node) == wanted).await;
 }
 
-fn down(scene: &Scene, node: &str) -> bool {
-    scene.stage.with(|world, _, _| world.is_down(node))
+fn down(sim: &KuredSimulation, node: &str) -> bool {
+    sim.base.with(|world, _, _| world.is_down(node))
 }
 
 /// How far the copy on n2 is.
-fn rebuilt(scene: &Scene, percent: i64) {
-    scene.stage.with(|_, inner, _| {
+fn rebuilt(sim: &KuredSimulation, percent: i64) {
+    sim.base.with(|_, inner, _| {
         inner.store.edit(&longhorn("engines", "data-e-0"), |engine| {
             engine["status"]["rebuildStatus"]["data-r-n2"]["progress"] = json!(percent);
         });
@@ -265,8 +265,8 @@ fn rebuilt(scene: &Scene, percent: i64) {
 }
 
 /// The copy on n2 is whole.
-fn whole(scene: &Scene) {
-    scene.stage.with(|_, inner, _| {
+fn whole(sim: &KuredSimulation) {
+    sim.base.with(|_, inner, _| {
         inner.store.edit(&longhorn("engines", "data-e-0"), |engine| {
             engine["status"]["replicaModeMap"]["data-r-n2"] = json!("RW");
             engine["status"]["rebuildStatus"] = json!({});
@@ -275,49 +275,47 @@ fn whole(scene: &Scene) {
     });
 }
 
-async fn night(scene: &Scene) {
-    scene.says(
-        "Longhorn is rebuilding the copy of volume data on n2. Until it is done, the other copy is the only one.",
-    );
+async fn night(sim: &KuredSimulation) {
+    sim.says("Longhorn is rebuilding the copy of volume data on n2. Until it is done, the other copy is the only one.");
     for percent in [55, 70, 85] {
         sleep(Duration::from_secs(90)).await;
-        rebuilt(scene, percent);
+        rebuilt(sim, percent);
     }
     sleep(Duration::from_secs(60)).await;
-    whole(scene);
-    scene.says("Longhorn is done: volume data is whole again, with two copies.");
-    until_phase(scene, "n1", "Returning").await;
+    whole(sim);
+    sim.says("Longhorn is done: volume data is whole again, with two copies.");
+    until_phase(sim, "n1", "Returning").await;
     let pair = (1, "n1".to_owned());
-    scene.stage.with(|_, inner, _| inner.cells.insert(pair.clone(), Cell::CutLiveKept));
-    until(scene, |scene| !down(scene, "n1")).await;
-    scene.says(
+    sim.base.with(|_, inner, _| inner.cells.insert(pair.clone(), Cell::CutLiveKept));
+    until(sim, |sim| !down(sim, "n1")).await;
+    sim.says(
         "n1 boots, and its tunnel to the API server of n2 does not come up: from there neither logs nor exec reach its \
          pods. The node says Ready all the same.",
     );
-    until_phase(scene, "n1", "Held").await;
+    until_phase(sim, "n1", "Held").await;
     sleep(PERSON).await;
-    scene.stage.with(|_, inner, _| inner.cells.remove(&pair));
-    scene.says(
+    sim.base.with(|_, inner, _| inner.cells.remove(&pair));
+    sim.says(
         "A person has read the message and restarts k3s on n1, which builds its tunnel anew. maint goes on by itself.",
     );
-    until_phase(scene, "n1", "Succeeded").await;
+    until_phase(sim, "n1", "Succeeded").await;
     sleep(Duration::from_secs(30)).await;
-    scene.says(
+    sim.says(
         "After a hold nobody else starts by itself in this window. But the person is awake, and asks for the next node: \
          maint reboot n3",
     );
-    reboot(scene, "n3").await;
+    reboot(sim, "n3").await;
 }
 
 /// Somebody with the operator's rights.
-fn person(scene: &Scene) -> Requests {
-    let clock = Clock::simulated(scene.stage.cluster.clock().now());
-    Requests::new(scene.stage.cluster.client(1, "person"), clock, scene.stage.settings.namespace.clone())
+fn person(sim: &KuredSimulation) -> Requests {
+    let clock = Clock::simulated(sim.base.cluster.clock().now());
+    Requests::new(sim.base.cluster.client(1, "person"), clock, sim.base.settings.namespace.clone())
 }
 
 /// A person asks for a reboot, as `maint reboot` does: his record takes the place of the node's wish.
-async fn reboot(scene: &Scene, node: &str) {
-    let wish = scene.record(node).and_then(|record| record.metadata.name);
+async fn reboot(sim: &KuredSimulation, node: &str) {
+    let wish = sim.record(node).and_then(|record| record.metadata.name);
     let spec = MaintenanceSpec {
         node_name: node.to_owned(),
         scope: "reboot".to_owned(),
@@ -330,7 +328,7 @@ async fn reboot(scene: &Scene, node: &str) {
     };
     let name = format!("{node}-person");
     let record = Maintenance::new(&name, spec);
-    let requests = person(scene);
+    let requests = person(sim);
     // An answer may be lost: a record that is there already was made by the request before.
     while !matches!(requests.create(&record).await, Ok(_) | Err(WriteError::Conflict(_))) {
         sleep(LOOK).await;
@@ -342,48 +340,46 @@ async fn reboot(scene: &Scene, node: &str) {
     }
 }
 
-async fn no_return(scene: &Scene) {
-    until(scene, |scene| scene.names("n1")).await;
-    let usual = scene.stage.with(|world, _, _| {
+async fn no_return(sim: &KuredSimulation) {
+    until(sim, |sim| sim.names("n1")).await;
+    let usual = sim.base.with(|world, _, _| {
         let reboot = world.settings().reboot;
         world.settings().reboot = Duration::from_secs(440);
         reboot
     });
-    until(scene, |scene| down(scene, "n1")).await;
-    scene.stage.with(|world, _, _| world.settings().reboot = usual);
+    until(sim, |sim| down(sim, "n1")).await;
+    sim.base.with(|world, _, _| world.settings().reboot = usual);
     sleep(Duration::from_secs(45)).await;
-    scene.says("n1 hangs on its way down. Nobody sees that from outside; it is only gone.");
-    until_phase(scene, "n1", "Held").await;
-    until(scene, |scene| !down(scene, "n1")).await;
-    scene.says("A person was paged, and has turned n1 off and on at its power switch.");
+    sim.says("n1 hangs on its way down. Nobody sees that from outside; it is only gone.");
+    until_phase(sim, "n1", "Held").await;
+    until(sim, |sim| !down(sim, "n1")).await;
+    sim.says("A person was paged, and has turned n1 off and on at its power switch.");
 }
 
-async fn leader_dies(scene: &Scene) {
-    until_phase(scene, "n1", "Returning").await;
+async fn leader_dies(sim: &KuredSimulation) {
+    until_phase(sim, "n1", "Returning").await;
     let key = ObjectKey::new("coordination.k8s.io", "leases", "maint", "maint");
-    let holder = scene.stage.object(&key);
+    let holder = sim.base.object(&key);
     let holder = holder.map(|lease| object::text(&lease, "/spec/holderIdentity").to_owned()).unwrap_or_default();
-    let Some(leader) = crate::night::REPLICAS.into_iter().find(|name| holder.starts_with(name)) else { return };
-    scene.says(&format!(
+    let Some(leader) = crate::scenarios::REPLICAS.into_iter().find(|name| holder.starts_with(name)) else { return };
+    sim.says(&format!(
         "The process of {leader}, which leads, is killed. All that it knew is in the cluster: the other replica waits \
          until the lease has run out, and goes on."
     ));
-    scene.stage.cluster.lock().faults.stop(leader);
+    sim.base.cluster.lock().faults.stop(leader);
 }
 
-async fn halt(scene: &Scene) {
-    until_phase(scene, "n1", "Acting").await;
-    let requests = person(scene);
-    let since = Time::from(scene.stage.cluster.clock().now());
+async fn halt(sim: &KuredSimulation) {
+    until_phase(sim, "n1", "Acting").await;
+    let requests = person(sim);
+    let since = Time::from(sim.base.cluster.clock().now());
     let word = json!({"by": "person", "reason": "a backup is still running", "since": since});
-    scene.says(
-        "A person says: maint halt --reason \"a backup is still running\". No new act from now on, and no grant.",
-    );
+    sim.says("A person says: maint halt --reason \"a backup is still running\". No new act from now on, and no grant.");
     while requests.halt(Some(&word)).await.is_err() {
         sleep(LOOK).await;
     }
     sleep(Duration::from_secs(180)).await;
-    scene.says("The backup is done. The person says: maint unhalt.");
+    sim.says("The backup is done. The person says: maint unhalt.");
     while requests.halt(None).await.is_err() {
         sleep(LOOK).await;
     }

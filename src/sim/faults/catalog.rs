@@ -44,9 +44,9 @@ use Family::{Drains, Kured, Plain, Rounds};
 pub enum Class {
     /// Applied to random API requests. The effects are listed in [`super`].
     Request,
-    /// Present from the start. See [`crate::night::inject::workloads`].
+    /// Present from the start. See [`crate::scenarios::inject::workloads`].
     Initial,
-    /// Injected at a random time. See [`crate::night::inject`].
+    /// Injected at a random time. See [`crate::scenarios::inject`].
     Event,
 }
 

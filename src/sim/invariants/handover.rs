@@ -11,9 +11,9 @@ use serde_json::Value;
 
 use super::views::{self, acted_on, begins, changes, is_cordoned, offers};
 use super::{History, Objects, Rules, Violation};
-use crate::store::object::At as _;
-use crate::store::{Change, object};
-use crate::world::ACTION_NAMESPACE;
+use crate::apiserver::object::At as _;
+use crate::apiserver::{Change, object};
+use crate::cluster::ACTION_NAMESPACE;
 
 /// The longest time between a fact and what is done on it: a source's greatest age, a look, and a write that hangs.
 const SEEN: SignedDuration = SignedDuration::from_secs(45);
@@ -263,8 +263,8 @@ fn copies(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec<(&'static 
 #[cfg(test)]
 pub(super) mod tests {
     use super::super::testing::{Night, Row};
-    use crate::store::{ObjectKey, object};
-    use crate::world::fixture;
+    use crate::apiserver::{ObjectKey, object};
+    use crate::cluster::fixture;
     use serde_json::json;
 
     /// A run of n1 that is handed over after a while, on a node without pods; `trouble` comes up while it drains.

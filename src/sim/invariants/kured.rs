@@ -7,7 +7,7 @@ use serde_json::Value;
 
 use super::views::{self, KURED_LOCK, boot_id, changes, holders};
 use super::{History, Objects, Rules, Violation};
-use crate::store::{Change, object};
+use crate::apiserver::{Change, object};
 use crate::trace::Step;
 
 /// Clients whose name starts with this are kureds; what follows is their node.

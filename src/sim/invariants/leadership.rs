@@ -5,10 +5,10 @@ use serde_json::Value;
 
 use super::views::{self, KURED_LOCK, changes};
 use super::{History, Objects, Rules, Violation};
-use crate::store::object::At as _;
-use crate::store::{ObjectKey, object};
+use crate::apiserver::object::At as _;
+use crate::apiserver::{ObjectKey, object};
+use crate::cluster::ACTION_NAMESPACE;
 use crate::trace::Step;
-use crate::world::ACTION_NAMESPACE;
 
 /// The leader's Lease, in whatever namespace it is.
 fn lease(objects: &Objects) -> Option<&Value> {

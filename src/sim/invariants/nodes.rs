@@ -8,8 +8,8 @@ use serde_json::Value;
 
 use super::views::{self, HOLD, changes, in_flight, is_cordoned};
 use super::{History, Objects, Rules, Violation};
-use crate::store::object;
-use crate::store::object::At as _;
+use crate::apiserver::object;
+use crate::apiserver::object::At as _;
 use crate::trace::Step;
 
 /// Nodes that are NotReady or cordoned by anyone, each with when that was first so.

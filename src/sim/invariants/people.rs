@@ -8,8 +8,8 @@ use serde_json::Value;
 use super::handover::{Looked, control, exclusive, overlooked, quorum};
 use super::views::{self, acted_on, begins, changes, is_eviction, offers};
 use super::{History, Objects, Rules, Violation};
-use crate::store::object::At as _;
-use crate::store::{Change, object};
+use crate::apiserver::object::At as _;
+use crate::apiserver::{Change, object};
 use crate::trace::Step;
 
 /// How long after a halt what was under way may still arrive: the age of the look, and the way of the write.
@@ -88,7 +88,7 @@ pub fn overrides_have_limits(rules: &Rules, history: &History) -> Vec<Violation>
 #[cfg(test)]
 pub(super) mod tests {
     use super::super::testing::{Night, Row};
-    use crate::store::{ObjectKey, object};
+    use crate::apiserver::{ObjectKey, object};
     use serde_json::json;
 
     pub(crate) const HALT_RESPECTED: &[Row] = &[

@@ -7,11 +7,11 @@ use serde_json::Value;
 
 use super::views::{self, changes, is_cordoned, is_eviction};
 use super::{History, Objects, Rules, Violation};
-use crate::store::object::At as _;
-use crate::store::select::Labels;
-use crate::store::{ObjectKey, object};
+use crate::apiserver::object::At as _;
+use crate::apiserver::select::Labels;
+use crate::apiserver::{ObjectKey, object};
+use crate::cluster::ACTION_NAMESPACE;
 use crate::trace::Step;
-use crate::world::ACTION_NAMESPACE;
 
 fn pod<'a>(objects: &'a Objects, step: &Step) -> Option<&'a Value> {
     objects.get(&ObjectKey::pod(&step.namespace, &step.name)).map(AsRef::as_ref)

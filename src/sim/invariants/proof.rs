@@ -5,8 +5,8 @@ use serde_json::Value;
 
 use super::views::{self, boot_id, changes, phase};
 use super::{History, Objects, Rules, Violation};
-use crate::store::object;
-use crate::store::object::At as _;
+use crate::apiserver::object;
+use crate::apiserver::object::At as _;
 
 /// From then on a node that came back is as good as others.
 const A_WHILE: SignedDuration = SignedDuration::from_secs(60);
@@ -87,7 +87,7 @@ fn unproven(objects: &Objects, before: &Value, after: &Value, now: Timestamp) ->
 #[cfg(test)]
 pub(super) mod tests {
     use super::super::testing::{Night, Row};
-    use crate::store::object;
+    use crate::apiserver::object;
     use serde_json::{Value, json};
 
     /// A run that is committed and in a phase.

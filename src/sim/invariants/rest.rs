@@ -6,8 +6,8 @@ use serde_json::Value;
 
 use super::views::{self, HOLD, boot_id, changes, in_flight, locks, phase};
 use super::{History, Objects, Rules, Violation};
-use crate::store::object;
-use crate::store::object::At as _;
+use crate::apiserver::object;
+use crate::apiserver::object::At as _;
 
 /// kured's own mark of a node that it wants to reboot, and leaves alone while it may not (`--annotate-nodes`).
 const WANTED: &str = "weave.works/kured-reboot-in-progress";

@@ -9,11 +9,11 @@ use kube::client::Body;
 use serde_json::{Value, json};
 
 use super::{History, Rules, check_all};
+use crate::apiserver::http::Cluster;
+use crate::apiserver::object;
 use crate::clock::Clock;
+use crate::cluster::{self, ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, Settings, World, fixture};
 use crate::faults::Fault;
-use crate::store::http::Cluster;
-use crate::store::object;
-use crate::world::{self, ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, Settings, World, fixture};
 
 /// What a bad driver does wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -209,13 +209,13 @@ async fn night(wrong: Wrong, fault: Option<(u64, Fault)>) -> Outcome {
     };
     tokio::select! {
         biased;
-        () = world::drive(Arc::clone(&cluster), world) => {}
+        () = cluster::drive(Arc::clone(&cluster), world) => {}
         outcome = tokio::time::timeout(Duration::from_secs(3600), script) => outcome.expect("the run ends"),
     }
     let inner = cluster.lock();
     let found = check_all(&Rules::default(), &History::of(initial, &inner.trace));
     let object = |group: &str, resource: &str, name: &str| {
-        inner.store.object(&crate::store::ObjectKey::new(group, resource, "", name)).cloned().expect("it")
+        inner.store.object(&crate::apiserver::ObjectKey::new(group, resource, "", name)).cloned().expect("it")
     };
     let mut violations: Vec<_> = found.iter().map(|violation| violation.invariant).collect();
     violations.dedup();

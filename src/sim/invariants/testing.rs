@@ -5,9 +5,9 @@ use serde_json::{Value, json};
 
 use super::views::{KURED_LOCK, OWNER};
 use super::{History, Invariant, Opening, Rules};
-use crate::store::{Context, ObjectKey, Store, object};
+use crate::apiserver::{Context, ObjectKey, Store, object};
+use crate::cluster::{ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, fixture};
 use crate::trace::{Step, Trace};
-use crate::world::{ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, fixture};
 
 /// A name, whether it violates, and how it goes.
 pub type Row = (&'static str, bool, fn(&mut Night));

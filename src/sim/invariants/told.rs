@@ -7,8 +7,8 @@ use serde_json::Value;
 
 use super::views::{self, changes, phase};
 use super::{History, Objects, Rules, Violation};
-use crate::store::object;
-use crate::store::object::At as _;
+use crate::apiserver::object;
+use crate::apiserver::object::At as _;
 
 /// Entries of a timeline from which on the oldest ones but the first may be left out.
 const TIMELINE: usize = 60;

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use serde_json::Value;
 
 use super::Objects;
-use crate::store::object::At as _;
-use crate::store::{Change, ObjectKey, object};
+use crate::apiserver::object::At as _;
+use crate::apiserver::{Change, ObjectKey, object};
+use crate::cluster::{ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE};
 use crate::trace::Step;
-use crate::world::{ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE};
 
 pub const OWNER: &str = "maint.dev/owner";
 pub const HOLD: &str = "maint.dev/hold";

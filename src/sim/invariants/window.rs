@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 
 use super::views::{self, acted_on, begins, changes, is_eviction, is_manual, offers, waives};
 use super::{History, Opening, Rules, Violation};
-use crate::store::{ObjectKey, object};
+use crate::apiserver::{ObjectKey, object};
 
 /// How long after the end of an opening its report must be there.
 const REPORTED: SignedDuration = SignedDuration::from_mins(10);

@@ -8,11 +8,11 @@ use maint_engine::execute::{Calls, Form, Reply, WriteError};
 use serde_json::Value;
 
 use super::{Ways, note};
-use crate::store::dispatch::{self, Done};
-use crate::store::http::Inner;
-use crate::store::passage::{Passage, Served};
-use crate::store::request::Request;
-use crate::store::{EvictionRefused, Refusal};
+use crate::apiserver::dispatch::{self, Done};
+use crate::apiserver::http::Inner;
+use crate::apiserver::passage::{Passage, Served};
+use crate::apiserver::request::Request;
+use crate::apiserver::{EvictionRefused, Refusal};
 use crate::trace::Step;
 
 /// A request whose body is a document, answered with one.

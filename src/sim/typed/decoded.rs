@@ -74,7 +74,7 @@ impl Decoded {
 
     /// The record that an object is.
     pub(super) fn record(&self, object: &Arc<Value>) -> Result<Maintenance, serde_json::Error> {
-        let name = crate::store::object::name(object);
+        let name = crate::apiserver::object::name(object);
         self.with(|inner| {
             if let Some((old, record)) = inner.records.get(name)
                 && Arc::ptr_eq(old, object)

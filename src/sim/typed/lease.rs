@@ -12,9 +12,9 @@ use serde_json::Value;
 
 use super::calls::Asked;
 use super::pass;
-use crate::store::Refusal;
-use crate::store::http::Cluster;
-use crate::store::request::Request;
+use crate::apiserver::Refusal;
+use crate::apiserver::http::Cluster;
+use crate::apiserver::request::Request;
 
 /// The Lease `maint`, by several ways. One way is kept until an attempt fails.
 pub struct TypedLease {

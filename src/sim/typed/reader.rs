@@ -9,11 +9,11 @@ use maint_engine::ports::{Page, PageRequest, ReadError, Reader};
 use serde_json::Value;
 
 use super::{Decoded, Ways, note};
-use crate::store::http::Inner;
-use crate::store::passage::{Passage, Served};
-use crate::store::request::Request;
-use crate::store::select::{Fields, Labels, selectable};
-use crate::store::{ListOptions, Refusal};
+use crate::apiserver::http::Inner;
+use crate::apiserver::passage::{Passage, Served};
+use crate::apiserver::request::Request;
+use crate::apiserver::select::{Fields, Labels, selectable};
+use crate::apiserver::{ListOptions, Refusal};
 
 /// Reads lists.
 #[derive(Clone)]

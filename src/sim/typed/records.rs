@@ -11,7 +11,7 @@ use maint_engine::request::Requests;
 use super::calls::write_error;
 use super::reader::List;
 use super::{Decoded, TypedCalls, Ways};
-use crate::store::object;
+use crate::apiserver::object;
 
 /// Not over, as the real reader of records asks for them.
 const NOT_OVER: &str = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Cancelled";

@@ -10,10 +10,10 @@ use maint_engine::ports::{Asked, Probes, Question, Servers};
 use maint_engine::runtime::Clock;
 
 use super::{note, pass};
-use crate::store::Refusal;
-use crate::store::http::{Cluster, Inner};
-use crate::store::passage::{Passage, Served};
-use crate::store::request::{self, Payload};
+use crate::apiserver::Refusal;
+use crate::apiserver::http::{Cluster, Inner};
+use crate::apiserver::passage::{Passage, Served};
+use crate::apiserver::request::{self, Payload};
 
 /// The path that the prober dials.
 const UNSERVED_PATH: &str = "maint-probe";

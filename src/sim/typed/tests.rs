@@ -17,11 +17,11 @@ use maint_engine::runtime::Clock;
 use serde_json::{Value, json};
 
 use super::*;
+use crate::apiserver::proxy::Cell;
+use crate::apiserver::{ObjectKey, object};
+use crate::cluster::fixture;
 use crate::faults::Fault;
-use crate::store::proxy::Cell;
-use crate::store::{ObjectKey, object};
 use crate::trace::Step;
-use crate::world::fixture;
 
 /// A cluster with three servers, at the beginning of a night.
 fn cluster() -> (Arc<Cluster>, Clock) {
@@ -76,8 +76,8 @@ async fn every_source_says_what_the_real_client_says() {
     type Change = fn(&mut Inner);
     let rows: [(&str, Change); 6] = [
         ("healthy", |_| {}),
-        ("a server is down", |inner| inner.servers[1].cut = crate::store::http::Cut::Refuse),
-        ("a server says nothing", |inner| inner.servers[2].cut = crate::store::http::Cut::Hang),
+        ("a server is down", |inner| inner.servers[1].cut = crate::apiserver::http::Cut::Refuse),
+        ("a server says nothing", |inner| inner.servers[2].cut = crate::apiserver::http::Cut::Hang),
         ("a server is not ready", |inner| inner.servers[1].ready = false),
         ("a path is cut", |inner| {
             inner.cells.insert((1, "n3".to_owned()), Cell::Cut);
@@ -137,7 +137,7 @@ async fn pods_of_kured_and_our_own_are_found_by_their_labels() {
 
 #[tokio::test(start_paused = true)]
 async fn a_read_says_what_the_real_client_is_told() {
-    use crate::store::http::Cut;
+    use crate::apiserver::http::Cut;
 
     let (cluster, clock) = cluster();
     let calls = KubeCalls::new(client(&cluster), clock.clone());

@@ -11,11 +11,11 @@ use jiff::Timestamp;
 use maint_engine::drive::{Changed, Changes, Watched, Watches};
 
 use super::{Ways, note};
-use crate::store::Refusal;
-use crate::store::http::Inner;
-use crate::store::passage::{Passage, Served};
-use crate::store::select::{Fields, Labels, selectable};
-use crate::store::watch::{WatchRequest, WatchStream};
+use crate::apiserver::Refusal;
+use crate::apiserver::http::Inner;
+use crate::apiserver::passage::{Passage, Served};
+use crate::apiserver::select::{Fields, Labels, selectable};
+use crate::apiserver::watch::{WatchRequest, WatchStream};
 
 /// Opens watches.
 pub struct TypedWatches(Ways);

@@ -1,0 +1,59 @@
+//! The horizontal pod autoscaler in a cluster without load: it holds floors, and is inert without metrics.
+
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::{Value, json};
+
+use super::fixture::METRICS_SERVER;
+use super::{Due, Write};
+use crate::apiserver::object::At as _;
+use crate::apiserver::{ObjectKey, Store, object};
+use crate::invariants::views::label;
+
+/// `--horizontal-pod-autoscaler-sync-period`
+const PERIOD: Duration = Duration::from_secs(15);
+/// A new metrics server has nothing to tell before its second scrape.
+const WARM_UP: SignedDuration = SignedDuration::from_secs(30);
+
+/// One look at all autoscalers.
+pub fn look(store: &Store, now: Timestamp) -> Vec<Write> {
+    let mut writes = vec![Write::Later(PERIOD, Due::Autoscalers)];
+    let measured = store.all("", "pods").any(|pod| serves_metrics(pod, now));
+    for scaler in store.all("autoscaling", "horizontalpodautoscalers") {
+        let namespace = object::namespace(scaler);
+        let key = ObjectKey::new("apps", "deployments", namespace, object::text(scaler, "/spec/scaleTargetRef/name"));
+        let Some(target) = store.object(&key) else { continue };
+        let floor = scaler.at("/spec/minReplicas").and_then(Value::as_i64).unwrap_or(1);
+        let replicas = target.at("/spec/replicas").and_then(Value::as_i64).unwrap_or(1);
+        let mut new = Value::clone(scaler);
+        new["status"]["currentReplicas"] = json!(replicas);
+        // Below the floor it scales without asking for metrics, and leaves the condition as it was.
+        if replicas < floor {
+            writes.push(scaled(key, target, floor));
+        } else if measured {
+            object::set_condition(&mut new, "ScalingActive", "True", "ValidMetricFound", "", now);
+        } else {
+            object::set_condition(&mut new, "ScalingActive", "False", "FailedGetResourceMetric", "no metrics", now);
+        }
+        let own = ObjectKey::new("autoscaling", "horizontalpodautoscalers", namespace, object::name(scaler));
+        writes.push(Write::Put(own, new));
+    }
+    writes
+}
+
+/// A Deployment with so many replicas.
+pub fn scaled(key: ObjectKey, deployment: &Value, replicas: i64) -> Write {
+    let mut new = deployment.clone();
+    new["spec"]["replicas"] = json!(replicas);
+    new["metadata"]["generation"] = json!(deployment["metadata"]["generation"].as_i64().unwrap_or(0) + 1);
+    Write::Put(key, new)
+}
+
+fn serves_metrics(pod: &Value, now: Timestamp) -> bool {
+    let since = || object::time(object::condition(pod, "Ready")?, "/lastTransitionTime");
+    label(pod, "k8s-app") == Some(METRICS_SERVER)
+        && object::is_true(pod, "Ready")
+        && !object::is_deleting(pod)
+        && since().is_some_and(|since| now.duration_since(since) >= WARM_UP)
+}

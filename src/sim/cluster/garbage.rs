@@ -1,0 +1,37 @@
+//! What Kubernetes clears away by itself: objects whose owner is gone, pods of nodes that are gone or long unreachable.
+
+use jiff::Timestamp;
+
+use super::{State, Write, nodes, observe};
+use crate::apiserver::{ObjectKey, Store, object};
+
+/// The garbage collector for ReplicaSets and pods, and the pod garbage collector.
+pub fn collect(store: &Store) -> Vec<Write> {
+    let mut writes = Vec::new();
+    for (group, resource) in [("apps", "replicasets"), ("", "pods")] {
+        for found in store.all(group, resource) {
+            let key = ObjectKey::new(group, resource, object::namespace(found), object::name(found));
+            let node = object::text(found, "/spec/nodeName");
+            if !node.is_empty() && store.object(&ObjectKey::node(node)).is_none() {
+                writes.push(Write::End(key));
+            } else if observe::owner(&key, Some(found)).is_some_and(|owner| store.object(&owner).is_none()) {
+                writes.push(Write::Delete(key));
+            }
+        }
+    }
+    writes
+}
+
+/// Taint-based eviction: pods of a node that stayed unreachable are deleted, and end only when its kubelet is back. Those
+/// of DaemonSets tolerate the taint for ever.
+pub fn unreachable(state: &State, store: &Store, node: &str, now: Timestamp) -> Vec<Write> {
+    let found = store.object(&ObjectKey::node(node)).filter(|node| !object::is_true(node, "Ready"));
+    let Some(ready) = found.and_then(|node| object::condition(node, "Ready")) else { return Vec::new() };
+    if !nodes::older(object::time(ready, "/lastTransitionTime"), state.settings.toleration, now) {
+        return Vec::new();
+    }
+    nodes::pods_on(store, node)
+        .filter(|pod| !object::is_deleting(pod) && object::text(pod, "/metadata/ownerReferences/0/kind") != "DaemonSet")
+        .map(|pod| Write::Delete(ObjectKey::pod(object::namespace(pod), object::name(pod))))
+        .collect()
+}

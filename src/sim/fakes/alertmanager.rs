@@ -1,0 +1,27 @@
+//! An Alertmanager with those rules of kube-prometheus that a reboot sets off.
+
+use std::sync::Arc;
+
+use maint_engine::client::Fetch;
+use serde_json::{Value, json};
+
+use crate::apiserver::http::Cluster;
+use crate::apiserver::object;
+use crate::invariants::views::is_cordoned;
+
+/// Answers every address with the alerts that fire in a cluster; they fire at once, without a `for`.
+#[derive(Debug)]
+pub struct Alertmanager(pub Arc<Cluster>);
+
+impl Fetch for Alertmanager {
+    async fn get(&self, _: &str) -> Result<(u16, Vec<u8>), String> {
+        let mut alerts = vec![json!({"labels": {"alertname": "Watchdog", "severity": "none"}})];
+        for node in self.0.lock().store.all("", "nodes") {
+            let alert =
+                |name: &str| json!({"labels": {"alertname": name, "severity": "warning", "node": object::name(node)}});
+            alerts.extend(is_cordoned(node).then(|| alert("KubeNodeUnschedulable")));
+            alerts.extend((!object::is_true(node, "Ready")).then(|| alert("KubeNodeNotReady")));
+        }
+        Ok((200, Value::Array(alerts).to_string().into_bytes()))
+    }
+}

@@ -1,0 +1,272 @@
+//! Nights for rules that no other scenario meets, and chance seldom.
+
+use std::time::Duration;
+
+use jiff::Timestamp;
+use maint_core::api::record::{Maintenance, MaintenanceSpec, Override};
+use maint_engine::request::Field;
+use serde_json::json;
+
+use crate::apiserver::http::Inner;
+use crate::apiserver::proxy::Cell;
+use crate::apiserver::{ObjectKey, Resource, object};
+use crate::clock::sleep;
+use crate::cluster::{LEARNER_ANNOTATION, STUCK_ANNOTATION, fixture};
+use crate::faults::Fault;
+use crate::scenarios::kured;
+use crate::scenarios::scenario::{WELL, relent, stubborn, window};
+use crate::scenarios::{Person, RECORD, Scenario, Simulation, TARGET};
+
+/// Long enough for everybody to have seen it, and short enough for a night.
+const A_WHILE: Duration = Duration::from_secs(150);
+
+/// A wish that never begins, and that its person calls off after a while.
+const CALLED_OFF: Scenario =
+    Scenario { ends: ("Cancelled", "Cancelled"), boots: 0, evicts: false, phases: &["Pending", "Cancelled"], ..WELL };
+
+/// The scenarios.
+pub(super) const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "cordoned-elsewhere",
+        prepare: |inner, _| cordon(inner, "n3"),
+        script: |sim| Box::pin(called_off(sim)),
+        ..CALLED_OFF
+    },
+    Scenario { name: "two-at-once", script: |sim| Box::pin(two_at_once(sim)), ..WELL },
+    Scenario {
+        name: "window-too-short",
+        configure: |settings| {
+            window(settings, "01:30", "02:05");
+            settings.expected_duration_seconds = 600;
+        },
+        script: |sim| Box::pin(too_late(sim)),
+        ..CALLED_OFF
+    },
+    Scenario {
+        name: "relents-after-the-window",
+        prepare: stubborn,
+        configure: |settings| {
+            window(settings, "01:30", "02:02");
+            settings.expected_duration_seconds = 60;
+            settings.run.drain_timeout_seconds = 600;
+        },
+        script: |sim| Box::pin(relents(sim)),
+        ends: ("Failed", "WindowClosed"),
+        boots: 0,
+        ..WELL
+    },
+    Scenario {
+        name: "learner-elsewhere",
+        prepare: |inner, _| {
+            inner.store.edit(&ObjectKey::node("n2"), |node| object::annotate(node, LEARNER_ANNOTATION, "true"));
+        },
+        script: |sim| Box::pin(called_off(sim)),
+        ..CALLED_OFF
+    },
+    Scenario { name: "sole-copy", prepare: sole_copy, script: |sim| Box::pin(called_off(sim)), ..CALLED_OFF },
+    Scenario {
+        name: "sole-copy-unreadable",
+        prepare: |inner, now| {
+            sole_copy(inner, now);
+            for resource in ["volumes", "engines", "replicas", "nodes", "instancemanagers", "settings"] {
+                for server in 0..3 {
+                    inner.initializing.insert((server, Resource::new("longhorn.io", resource)));
+                }
+            }
+        },
+        script: |sim| Box::pin(called_off(sim)),
+        ..CALLED_OFF
+    },
+    Scenario {
+        name: "waived",
+        prepare: |inner, _| cordon(inner, "n3"),
+        script: |sim| Box::pin(waived(sim)),
+        ..CALLED_OFF
+    },
+    Scenario { name: "dns-ends", script: |sim| Box::pin(dns_ends(sim)), ..WELL },
+    Scenario {
+        name: "was-cordoned",
+        prepare: stubborn,
+        script: |sim| Box::pin(was_cordoned(sim)),
+        ends: ("Failed", "DrainDeadline"),
+        boots: 0,
+        cordoned: true,
+        ..WELL
+    },
+    Scenario { name: "halted-after-commit", script: |sim| Box::pin(halted(sim)), ..WELL },
+    Scenario {
+        name: "held-for-ever",
+        script: |sim| Box::pin(held_for_ever(sim)),
+        ends: ("Held", "KubeletUnreachable"),
+        cordoned: true,
+        ..WELL
+    },
+    Scenario { name: "held-twice", script: |sim| Box::pin(held_twice(sim)), ..WELL },
+];
+
+/// The scenarios with kured.
+pub(super) const KURED: &[kured::Scenario] = &[kured::Scenario {
+    name: "cancelled-under-way",
+    wants: &["n1"],
+    script: |sim| Box::pin(cancelled_under_way(sim)),
+    ends: &[("n1", "Cancelled", "Cancelled"), ("n1", "Pending", "")],
+    order: Some(&["n1"]),
+    boots: [0, 0, 0],
+    grants: (1, 1),
+    verdict: "waiting",
+    says: &[],
+    ..kured::scenario::WELL
+}];
+
+/// kured heard go, and its lock comes 45 s later; a person cancels meanwhile.
+async fn cancelled_under_way(sim: &kured::KuredSimulation) {
+    let granted = |sim: &kured::KuredSimulation| {
+        sim.record("n1").and_then(|record| record.status).is_some_and(|status| status.intent.is_some())
+    };
+    // Its first write is the annotation, the second one is the lock.
+    sim.base.cluster.lock().faults.on_write("kured-n1", 2, Fault::Delay(Duration::from_secs(45)));
+    sim.until(granted).await;
+    sim.until(|sim| sim.base.cluster.lock().faults.writes("kured-n1") > 1).await;
+    crate::scenarios::inject::kured::cancel(sim, "n1").await;
+}
+
+/// Somebody's cordon, as `kubectl cordon` leaves it.
+fn cordon(inner: &mut Inner, node: &str) {
+    inner.store.edit(&ObjectKey::node(node), |node| {
+        node["spec"]["unschedulable"] = json!(true);
+        node["metadata"]["managedFields"] = json!([{"manager": "kubectl-cordon", "operation": "Update", "apiVersion": "v1",
+            "fieldsType": "FieldsV1", "fieldsV1": {"f:spec": {"f:unschedulable": {}}}}]);
+    });
+}
+
+fn sole_copy(inner: &mut Inner, now: Timestamp) {
+    for object in fixture::volume("sole", &[TARGET], now) {
+        inner.store.seed(object, now);
+    }
+}
+
+async fn asks(sim: &Simulation) {
+    // What is wrong must be seen for so long that nobody can have overlooked it.
+    sleep(Duration::from_secs(60)).await;
+    Person::new(sim, "person").asks("reboot", "pod", false).await;
+}
+
+async fn was_cordoned(sim: &Simulation) {
+    sim.with(|_, inner, _| cordon(inner, TARGET));
+    asks(sim).await;
+}
+
+async fn too_late(sim: &Simulation) {
+    Person::new(sim, "wish").wishes("reboot", "pod").await;
+    sleep(A_WHILE).await;
+    Person::new(sim, "person").says(Field::Cancel).await;
+}
+
+async fn relents(sim: &Simulation) {
+    Person::new(sim, "wish").wishes("reboot", "pod").await;
+    sleep(A_WHILE).await;
+    relent(sim);
+}
+
+async fn called_off(sim: &Simulation) {
+    asks(sim).await;
+    sleep(A_WHILE).await;
+    Person::new(sim, "person").says(Field::Cancel).await;
+    uncordon(sim, "n3");
+}
+
+/// Whoever cordoned a node takes that back.
+fn uncordon(sim: &Simulation, node: &str) {
+    sim.with(|_, inner, _| {
+        inner.store.edit(&ObjectKey::node(node), |node| node["spec"]["unschedulable"] = json!(false))
+    });
+}
+
+/// A person asks and waives whatever there is.
+async fn waived(sim: &Simulation) {
+    sleep(Duration::from_secs(60)).await;
+    let person = Person::new(sim, "person");
+    let overrides = ["exclusive", "control", "control-plane", "nodes-ready"].map(|gate| Override {
+        gate: gate.to_owned(),
+        reason: "I know".to_owned(),
+        by: "person".to_owned(),
+    });
+    let spec = MaintenanceSpec {
+        node_name: TARGET.to_owned(),
+        scope: "reboot".to_owned(),
+        action: "pod".to_owned(),
+        trigger: "manual".to_owned(),
+        requested_by: "person".to_owned(),
+        reason: "a new kernel".to_owned(),
+        start_timeout_seconds: Some(3600),
+        overrides: overrides.into(),
+        ..MaintenanceSpec::default()
+    };
+    person.creates(&Maintenance::new(RECORD, spec)).await;
+    sleep(A_WHILE).await;
+    person.says(Field::Cancel).await;
+    uncordon(sim, "n3");
+}
+
+/// Two nodes are asked for in one breath.
+async fn two_at_once(sim: &Simulation) {
+    let person = Person::new(sim, "person");
+    person.asks("reboot", "pod", false).await;
+    person.asks_for("n2-night", "n2").await;
+    let over = |sim: &Simulation| {
+        let record = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", "n2-night"));
+        record.is_some_and(|one| matches!(object::text(&one, "/status/phase"), "Succeeded" | "Failed" | "Cancelled"))
+    };
+    while !over(sim) {
+        sleep(Duration::from_secs(1)).await;
+    }
+    sleep(Duration::from_secs(60)).await;
+}
+
+/// Whoever answers DNS away from the target ends and never gets there, and those who take their place are slow.
+async fn dns_ends(sim: &Simulation) {
+    sim.with(|world, inner, now| {
+        world.settings().start = Duration::from_secs(120);
+        let pods: Vec<String> = inner
+            .store
+            .all("", "pods")
+            .filter(|pod| object::name(pod).starts_with("coredns") && object::text(pod, "/spec/nodeName") != TARGET)
+            .map(|pod| object::name(pod).to_owned())
+            .collect();
+        for name in pods {
+            inner.store.edit(&ObjectKey::pod("kube-system", &name), |pod| {
+                object::annotate(pod, STUCK_ANNOTATION, "true");
+                object::set_meta(pod, "deletionTimestamp", json!(object::seconds(now)));
+            });
+        }
+    });
+    asks(sim).await;
+}
+
+async fn halted(sim: &Simulation) {
+    let person = Person::new(sim, "person");
+    person.asks("reboot", "pod", false).await;
+    sim.until_phase(&["Returning"]).await;
+    person.halts(true).await;
+    sleep(A_WHILE).await;
+    person.halts(false).await;
+}
+
+async fn held_for_ever(sim: &Simulation) {
+    Person::new(sim, "person").asks("reboot", "pod", false).await;
+    sim.until_phase(&["Returning"]).await;
+    sim.with(|_, inner, _| inner.cells.insert((1, TARGET.to_owned()), Cell::Cut));
+}
+
+async fn held_twice(sim: &Simulation) {
+    let person = Person::new(sim, "person");
+    person.asks("reboot", "pod", false).await;
+    sim.until_phase(&["Returning"]).await;
+    for _ in 0..2 {
+        person.holds(true).await;
+        sim.until_phase(&["Held"]).await;
+        sleep(Duration::from_secs(15)).await;
+        person.holds(false).await;
+        sim.until_phase(&["Verifying"]).await;
+    }
+}

@@ -1,0 +1,143 @@
+//! The end of a night, as far as two nights must agree about it whatever happened in between.
+
+use std::collections::BTreeSet;
+
+use maint_core::api::record::{Maintenance, MaintenanceStatus};
+use serde_json::Value;
+
+use super::kured::record_key;
+use super::{RECORD, Simulation, SimulationResult, TARGET};
+use crate::apiserver::object::At as _;
+use crate::apiserver::{ObjectKey, object};
+use crate::invariants::History;
+use crate::invariants::views::{boot_id, changes, is_cordoned};
+
+/// The end of a night.
+#[expect(clippy::struct_excessive_bools, reason = "independent properties that are only ever compared")]
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct End {
+    /// Phase of the record.
+    pub phase: String,
+    /// Its outcome.
+    pub outcome: String,
+    /// Gates and reasons of the findings that it kept.
+    pub findings: BTreeSet<String>,
+    /// Whether our finalizer is still on it.
+    pub finalizer: bool,
+    /// Whether the target is cordoned.
+    pub unschedulable: bool,
+    /// Keys of our annotations on the target.
+    pub annotations: BTreeSet<String>,
+    /// Whether the target's present boot is marked as proven.
+    pub proven: bool,
+    /// Whether every other node is as it was.
+    pub others_untouched: bool,
+    /// uids of the pods that were evicted.
+    pub evicted: BTreeSet<String>,
+    /// How often the target booted.
+    pub boots: usize,
+    /// Action pods that are left.
+    pub action_pods: usize,
+    /// Kinds of messages in the record's outbox, in order.
+    pub outbox: Vec<String>,
+    /// Kinds of messages that were delivered; each id once.
+    pub delivered: BTreeSet<String>,
+}
+
+fn annotations(node: &Value) -> BTreeSet<String> {
+    let all = node.at("/metadata/annotations").and_then(Value::as_object);
+    all.into_iter().flatten().map(|(key, _)| key.clone()).filter(|key| key.starts_with("maint.dev/")).collect()
+}
+
+impl End {
+    /// What the cluster shows at the end.
+    pub(super) fn of(sim: &Simulation, history: &History) -> Self {
+        let (record, inner) = (sim.record(), sim.cluster.lock());
+        let status = record.as_ref().and_then(|record| record.status.clone()).unwrap_or_default();
+        let node = inner.store.object(&ObjectKey::node(TARGET)).map(|node| Value::clone(node)).unwrap_or_default();
+        let proven: Option<Value> =
+            object::annotation(&node, "maint.dev/proven").and_then(|text| serde_json::from_str(text).ok());
+        let others = inner.store.all("", "nodes").filter(|node| object::name(node) != TARGET);
+        Self {
+            phase: status.phase.to_string(),
+            outcome: status.outcome.clone(),
+            findings: status
+                .findings
+                .iter()
+                .map(|finding| format!("{} {} {}", finding.gate, finding.status, finding.reason))
+                .collect(),
+            finalizer: record
+                .as_ref()
+                .and_then(|record| record.metadata.finalizers.as_ref())
+                .is_some_and(|all| !all.is_empty()),
+            unschedulable: is_cordoned(&node),
+            annotations: annotations(&node),
+            proven: proven.is_some_and(|proven| object::text(&proven, "/bootID") == boot_id(&node)),
+            others_untouched: others
+                .map(|node| (is_cordoned(node), annotations(node)))
+                .all(|(cordoned, keys)| !cordoned && keys.is_empty()),
+            evicted: evicted(history),
+            boots: boots(history, TARGET),
+            action_pods: inner
+                .store
+                .all("", "pods")
+                .filter(|pod| object::namespace(pod) == crate::cluster::ACTION_NAMESPACE)
+                .count(),
+            outbox: status.outbox.iter().map(|entry| entry.kind.clone()).collect(),
+            delivered: sim.mail.kinds().into_iter().collect(),
+        }
+    }
+}
+
+impl SimulationResult {
+    /// The final state of the Maintenance. `None` if it was deleted.
+    #[must_use]
+    pub fn record(&self) -> Option<Maintenance> {
+        let key = record_key(RECORD);
+        let written = self.history.steps.iter().flat_map(|step| &step.changes).rfind(|change| change.key == key)?;
+        serde_json::from_value(Value::clone(written.after.as_ref()?)).ok()
+    }
+
+    /// The phase and outcome of the run.
+    #[must_use]
+    pub fn ends(&self) -> Vec<String> {
+        vec![format!("{} {}", self.end.phase, self.end.outcome).trim().to_owned()]
+    }
+
+    /// The timeline, the final status and the injected events, as text.
+    #[must_use]
+    pub fn story(&self) -> String {
+        let status = self.record().and_then(|record| record.status).unwrap_or_default();
+        let mut lines: Vec<String> = timeline_lines(&status).collect();
+        lines.push(format!("{} {} {}", status.phase, status.outcome, status.message));
+        lines.extend(finding_lines(&status));
+        lines.extend(self.injected.iter().map(|(at, kind)| format!("{at} befell: {}", kind.name())));
+        lines.join("\n")
+    }
+}
+
+/// One line per timeline entry.
+pub(super) fn timeline_lines(status: &MaintenanceStatus) -> impl Iterator<Item = String> {
+    status.timeline.iter().map(|entry| format!("{} {}: {}", entry.at, entry.phase, entry.message))
+}
+
+/// One line per finding and warning.
+pub(super) fn finding_lines(status: &MaintenanceStatus) -> impl Iterator<Item = String> {
+    let findings =
+        status.findings.iter().map(|one| format!("{} {} {}: {}", one.gate, one.status, one.reason, one.message));
+    findings.chain(status.warnings.iter().map(|warning| format!("warning: {warning}")))
+}
+
+/// How often a node booted.
+pub(super) fn boots(history: &History, node: &str) -> usize {
+    let all = history.steps.iter().flat_map(|step| changes(step, "", "nodes")).filter(|change| change.key.name == node);
+    let updates = all.filter_map(|change| change.before.as_ref().zip(change.after.as_ref()));
+    updates.filter(|(before, after)| boot_id(before) != boot_id(after)).count()
+}
+
+/// The UIDs of the evicted pods.
+fn evicted(history: &History) -> BTreeSet<String> {
+    let evictions = history.steps.iter().filter(|step| step.subresource == "eviction");
+    let pods = evictions.flat_map(|step| changes(step, "", "pods")).filter_map(|change| change.before.as_ref());
+    pods.map(|pod| object::uid(pod).to_owned()).collect()
+}

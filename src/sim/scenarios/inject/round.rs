@@ -1,0 +1,216 @@
+//! What befalls a round, one thing at a time. Each ends what it began, and counts only where it met something.
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use maint_core::config::{Mode, Settings};
+use maint_engine::request::Field;
+use serde_json::Value;
+
+use super::{generator, inject, kill_replicas, seconds};
+use crate::apiserver::{ObjectKey, object};
+use crate::clock::sleep;
+use crate::cluster::fixture::{self, METRICS_SERVER};
+use crate::faults::{Family, FaultKind};
+use crate::invariants::views::{boot_id, in_flight, is_cordoned, label, phase};
+use crate::random::Random;
+use crate::scenarios::round::{LOOK, RESTART, Shape, is_active, node_of, records};
+use crate::scenarios::{Person, Simulation};
+
+/// Looks for the moment that an event needs before it is given up.
+const LOOKS: usize = 60;
+
+/// Lets one thing after another befall the round for as long as its plan says; then requests go well again.
+pub(crate) async fn run(sim: &Simulation, shape: &Shape) {
+    let (clock, mut random) = (sim.cluster.clock(), generator(sim));
+    let end = clock.now() + sim.plan.chaos;
+    loop {
+        sleep(seconds(&mut random, 1, 20)).await;
+        if clock.now() >= end {
+            return sim.cluster.lock().faults.heal();
+        }
+        let Some(kind) = random.pick(&sim.plan.events) else { continue };
+        if kind.is_event_of(Family::Plain) {
+            inject(sim, kind, &mut random).await;
+        } else {
+            let (node, lasts) = (random.pick(shape.nodes).unwrap_or_default(), seconds(&mut random, 5, 50));
+            Event { sim, kind, node, lasts, person: Person::new(sim, "colleague") }.inject(&mut random).await;
+        }
+    }
+}
+
+struct Event<'a> {
+    sim: &'a Simulation,
+    kind: FaultKind,
+    node: &'a str,
+    lasts: Duration,
+    person: Person<'a>,
+}
+
+impl Event<'_> {
+    /// None where it found nothing to befall.
+    async fn inject(&self, random: &mut Random) -> Option<()> {
+        let (sim, node) = (self.sim, self.node);
+        match self.kind {
+            FaultKind::NeverBack => return self.never_back().await,
+            FaultKind::Cordons => return self.cordon().await,
+            FaultKind::EditsSettings => return self.edit(random).await,
+            FaultKind::SameBoot => self.same_boot().await?,
+            FaultKind::NodeReplaced => self.replace_node(node_of(&*self.awaited(in_flight).await?))?,
+            FaultKind::CopyFails => self.fail_copies(|place| place == node)?,
+            FaultKind::VolumeFaulted => self.fail_copies(|_| true)?,
+            FaultKind::ManagerDies => self.delete_pod("longhorn.io/node", node).await?,
+            FaultKind::PrimaryDies => self.delete_pod("cnpg.io/instanceRole", "primary").await?,
+            FaultKind::MetricsGone => self.delete_pod("k8s-app", METRICS_SERVER).await?,
+            FaultKind::K3sRestarts => sim.with(|world, inner, now| world.restart_k3s(inner, node, RESTART, now)),
+            FaultKind::PowerCut => power_cycle(sim, self.lasts).await,
+            FaultKind::BootsTwice => {
+                let when = random.one_of(["Verifying", "Settling"]);
+                let record = self.awaited(|record| phase(record) == when).await?;
+                sim.with(|world, inner, now| world.reboot(inner, node_of(&record), self.lasts, now));
+            }
+            FaultKind::ReceiverDown => {
+                let before = sim.mail.refused();
+                sim.mail.set_away(true);
+                if self.awaited(|_| sim.mail.refused() > before).await.is_some() {
+                    sim.record_fault(self.kind, true);
+                }
+                sleep(self.lasts).await;
+                sim.mail.set_away(false);
+                return Some(());
+            }
+            FaultKind::Uncordons => {
+                let record = self.record(|record| self.is_cordoned(node_of(record)))?;
+                self.person.cordons(node_of(&record), false).await;
+            }
+            FaultKind::Cancels => self.person.says_in(object::name(&*self.run()?), Field::Cancel, false).await,
+            FaultKind::DeletesRecord => {
+                let path = format!("/apis/maint.dev/v1alpha1/maintenances/{}", object::name(&*self.run()?));
+                self.person.deletes(&path).await.then_some(())?;
+            }
+            _ => return None,
+        }
+        sim.record_fault(self.kind, true);
+        Some(())
+    }
+
+    fn record(&self, is_meant: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
+        records(self.sim).into_iter().find(|record| is_meant(record))
+    }
+
+    /// The run in flight, else one that waits.
+    fn run(&self) -> Option<Arc<Value>> {
+        self.record(in_flight).or_else(|| self.record(is_active))
+    }
+
+    /// Waits for a record to be so, while one is not over.
+    async fn awaited(&self, is_meant: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
+        for _ in 0..LOOKS {
+            if let Some(record) = self.record(&is_meant) {
+                return Some(record);
+            }
+            self.run()?;
+            sleep(LOOK).await;
+        }
+        None
+    }
+
+    fn is_cordoned(&self, node: &str) -> bool {
+        self.sim.object(&ObjectKey::node(node)).is_some_and(|node| is_cordoned(&node))
+    }
+
+    async fn never_back(&self) -> Option<()> {
+        let is_down = |record: &Value| self.sim.with(|world, _, _| world.is_down(node_of(record)));
+        let record = self.awaited(|record| phase(record) == "Returning" && is_down(record)).await?;
+        self.sim.with(|world, inner, now| world.power_off(inner, node_of(&record), now));
+        self.sim.record_fault(self.kind, true);
+        self.awaited(|record| phase(record) == "Held").await;
+        sleep(self.lasts).await;
+        self.sim.with(|world, _, now| world.power_on(node_of(&record), now));
+        Some(())
+    }
+
+    async fn same_boot(&self) -> Option<()> {
+        let is_acting = |record: &Value| phase(record) == "Returning" && object::text(record, "/spec/action") == "pod";
+        let before = self.record(is_acting).map(|record| object::uid(&record).to_owned());
+        self.sim.with(|world, _, _| world.settings().reboot_does_nothing = true);
+        let met = self.awaited(|record| is_acting(record) && before.as_deref() != Some(object::uid(record))).await;
+        // Its pod has to start first.
+        sleep(2 * LOOK).await;
+        self.sim.with(|world, _, _| world.settings().reboot_does_nothing = false);
+        met.map(drop)
+    }
+
+    async fn cordon(&self) -> Option<()> {
+        (!self.is_cordoned(self.node)).then_some(())?;
+        self.person.cordons(self.node, true).await;
+        self.sim.record_fault(self.kind, true);
+        sleep(self.lasts).await;
+        if self.person.has_cordoned(self.node) {
+            self.person.cordons(self.node, false).await;
+        }
+        Some(())
+    }
+
+    /// The same machine and boot under another uid, without cordon and annotations.
+    fn replace_node(&self, node: &str) -> Option<()> {
+        let key = ObjectKey::node(node);
+        let old = self.sim.object(&key)?;
+        let address = object::text(&old, "/status/addresses/0/address");
+        let server = label(&old, "node-role.kubernetes.io/etcd").is_some();
+        self.sim.with(|world, inner, now| {
+            (!world.is_down(&key.name) && inner.store.remove(&key)).then_some(())?;
+            inner.store.seed(fixture::node(&key.name, address, server, boot_id(&old), now), now).map(drop)
+        })
+    }
+
+    fn fail_copies(&self, meant: impl Fn(&str) -> bool) -> Option<()> {
+        self.sim.with(|world, _, now| {
+            let mut attached = world.longhorn()?.volumes.values_mut().filter(|volume| volume.attached_to().is_some());
+            attached.any(|volume| volume.fail(&meant, now)).then_some(())
+        })
+    }
+
+    async fn delete_pod(&self, key: &str, value: &str) -> Option<()> {
+        let pod = self.sim.cluster.lock().store.all("", "pods").find(|pod| label(pod, key) == Some(value)).cloned()?;
+        let path = format!("/api/v1/namespaces/{}/pods/{}", object::namespace(&pod), object::name(&pod));
+        self.person.deletes(&path).await.then_some(())
+    }
+
+    async fn edit(&self, random: &mut Random) -> Option<()> {
+        let mut settings = Settings::clone(&self.sim.settings);
+        match random.below(4) {
+            0 => settings.mode = Mode::Observe,
+            1 => settings.windows.clear(),
+            2 => settings.action.pod.enabled = false,
+            _ => (settings.run.drain_timeout_seconds, settings.run.return_timeout_seconds) = (5, 5),
+        }
+        self.run()?;
+        self.sim.record_fault(self.kind, true);
+        self.roll_out(Some(settings));
+        // Long enough for a new process to lead.
+        sleep(Duration::from_secs(45) + self.lasts).await;
+        self.roll_out(None);
+        Some(())
+    }
+
+    /// Settings are read at the start of a process, so new ones replace both.
+    fn roll_out(&self, settings: Option<Settings>) {
+        *self.sim.edited.lock().unwrap_or_else(PoisonError::into_inner) = settings.map(Arc::new);
+        kill_replicas(self.sim);
+    }
+}
+
+/// Every node and the service go down at once; after a while the power is back.
+pub(crate) async fn power_cycle(sim: &Simulation, dark: Duration) {
+    let nodes: Vec<String> =
+        sim.cluster.lock().store.all("", "nodes").map(|node| object::name(node).to_owned()).collect();
+    for node in &nodes {
+        sim.with(|world, inner, now| world.power_off(inner, node, now));
+    }
+    kill_replicas(sim);
+    sleep(dark).await;
+    for node in &nodes {
+        sim.with(|world, _, now| world.power_on(node, now));
+    }
+}

@@ -1,0 +1,179 @@
+//! Nights in which kured reboots: one kured a node, a Service before the replicas, a window, and a report in the end.
+//!
+//! The replicas, their answers and their drivers are those of every night; kured is its double. Several nodes want a
+//! reboot, and the night is over when nothing is at work any more and the report of the window is delivered.
+
+pub mod chaos;
+mod defaults;
+mod end;
+pub mod scenario;
+
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use jiff::Timestamp;
+use maint_core::api::record::{Maintenance, MaintenanceReport};
+use serde_json::Value;
+
+pub use chaos::Chaos;
+pub(crate) use defaults::hold_lock;
+pub use end::{KuredEnd, KuredResult, Run, has_lock_of_ours};
+pub use scenario::{SCENARIOS, Scenario};
+
+use super::doors::Doors;
+use super::{Plan, Setup, Simulation, Transport};
+use crate::apiserver::http::Inner;
+use crate::apiserver::{ObjectKey, object};
+use crate::clock::sleep;
+use crate::cluster::World;
+use crate::fakes::driver::kured::Kureds;
+use crate::fakes::kured::settings::Settings as Flags;
+use crate::invariants::views::KURED_LOCK;
+use crate::trace::Step;
+
+/// The nodes, each with a kured.
+pub const NODES: [&str; 3] = ["n1", "n2", "n3"];
+/// The clients that kureds are.
+pub const KUREDS: [&str; 3] = ["kured-n1", "kured-n2", "kured-n3"];
+/// A night that is not at rest by then has failed.
+const LIMIT: Duration = Duration::from_secs(2 * 3600);
+/// How often it is looked whether the night is over.
+const LOOK: Duration = Duration::from_secs(1);
+
+/// Somebody who wipes the lock.
+pub(super) const GITOPS: &str = "gitops";
+
+/// A healthy cluster with kured, changed by `prepare`. The nodes in `wants` have their sentinel from the start.
+fn setup<'a>(
+    plan: &Plan,
+    flags: Flags,
+    wants: &'a [&'static str],
+    prepare: impl FnOnce(&mut Inner, Timestamp) + 'a,
+) -> Setup<'a> {
+    let (seed, daemon_set) = (plan.seed, defaults::daemon_set(&flags));
+    let mut setup = Setup::new(plan, defaults::settings(), move |inner, now| {
+        super::defaults::healthy(inner, seed, now);
+        super::defaults::prove(inner, &NODES, now);
+        inner.store.seed(daemon_set, now);
+        prepare(inner, now);
+    });
+    setup.kured = Some((flags, wants));
+    setup.timing.limit = LIMIT;
+    setup
+}
+
+/// A running simulation with kured.
+pub struct KuredSimulation {
+    /// The simulation.
+    pub base: Arc<Simulation>,
+    /// The kureds.
+    pub kureds: Arc<Kureds<Doors>>,
+    /// kured's `--concurrency`.
+    pub(super) concurrency: usize,
+}
+
+impl KuredSimulation {
+    /// Builds the cluster from the setup of a kured scenario.
+    #[expect(clippy::expect_used, reason = "every setup of this family has kured")]
+    pub(crate) fn new(transport: Transport, setup: Setup<'_>, plan: &Plan) -> Self {
+        let concurrency = setup.kured.as_ref().map_or(1, |(flags, _)| flags.concurrency);
+        let sim = Simulation::new(transport, setup, plan);
+        Self { kureds: sim.kureds.clone().expect("a setup with kured"), base: sim, concurrency }
+    }
+
+    /// Runs a script, then waits until the simulation is at rest.
+    async fn settle_after(&self, script: impl Future<Output = ()>) {
+        script.await;
+        while !self.is_at_rest() {
+            sleep(LOOK).await;
+        }
+    }
+
+    /// All records, in the order in which they were created.
+    #[must_use]
+    pub fn records(&self) -> Vec<Maintenance> {
+        let inner = self.base.cluster.lock();
+        let all = inner.store.all("maint.dev", "maintenances");
+        let mut found: Vec<Maintenance> =
+            all.filter_map(|one| serde_json::from_value(Value::clone(one)).ok()).collect();
+        drop(inner);
+        let place = |one: &Maintenance| (one.metadata.creation_timestamp.clone(), one.metadata.name.clone());
+        found.sort_by_key(place);
+        found
+    }
+
+    /// The record of a node that was created last.
+    #[must_use]
+    pub fn record(&self, node: &str) -> Option<Maintenance> {
+        self.records().into_iter().rfind(|record| record.spec.node_name == node)
+    }
+
+    /// kured's lock.
+    #[must_use]
+    pub fn lock(&self) -> Option<String> {
+        let found = self.base.object(&defaults::daemon_set_key())?;
+        object::annotation(&found, KURED_LOCK).map(str::to_owned)
+    }
+
+    /// Whether kured's lock names a node.
+    #[must_use]
+    pub fn names(&self, node: &str) -> bool {
+        self.lock().is_some_and(|text| text.contains(&format!("\"nodeID\":\"{node}\"")))
+    }
+
+    /// Somebody writes kured's lock, or takes it away.
+    pub fn write_lock(&self, by: &str, text: Option<&str>) {
+        let now = self.base.cluster.clock().now();
+        let mut inner = self.base.cluster.lock();
+        let before = inner.store.revision();
+        inner.store.edit(&defaults::daemon_set_key(), |set| match text {
+            Some(text) => object::annotate(set, KURED_LOCK, text),
+            None => {
+                if let Some(all) = set.pointer_mut("/metadata/annotations").and_then(Value::as_object_mut) {
+                    all.remove(KURED_LOCK);
+                }
+            }
+        });
+        let mut step = Step::act(by, now);
+        "kured's lock".clone_into(&mut step.path);
+        step.changes = inner.store.changes_after(before).unwrap_or_default();
+        inner.trace.push(step);
+    }
+
+    /// Waits until something is so. A night that never gets there ends at its limit, and is not at rest.
+    pub async fn until(&self, mut holds: impl FnMut(&Self) -> bool) {
+        while !holds(self) {
+            sleep(Duration::from_millis(100)).await;
+        }
+    }
+
+    fn reports(&self) -> Vec<MaintenanceReport> {
+        let inner = self.base.cluster.lock();
+        let all = inner.store.all("maint.dev", "maintenancereports").filter(|one| one["spec"]["kind"] == "window");
+        all.filter_map(|one| serde_json::from_value(Value::clone(one)).ok()).collect()
+    }
+}
+
+/// Plays one night of a scenario. Needs a tokio runtime of one thread whose time is paused.
+pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) -> KuredResult {
+    let sim = KuredSimulation::new(transport, scenario.setup(plan), plan);
+    sim.base.run(scenario.run_script(&sim), |history| KuredEnd::of(&sim, history)).await
+}
+
+/// Plays the night of a seed, as [`simulate`] does.
+pub async fn simulate_random(transport: Transport, chaos: &Chaos) -> KuredResult {
+    let sim = KuredSimulation::new(transport, chaos.setup(), &chaos.plan);
+    let script = sim.settle_after(super::inject::kured::run(&sim, chaos));
+    sim.base.run(script, |history| KuredEnd::of(&sim, history)).await
+}
+
+/// The key of a record.
+#[must_use]
+pub fn record_key(name: &str) -> ObjectKey {
+    ObjectKey::new("maint.dev", "maintenances", "", name)
+}
+
+/// Whoever shares the world with a panic goes on.
+fn with_world<T>(sim: &KuredSimulation, act: impl FnOnce(&mut World) -> T) -> T {
+    act(&mut sim.base.world.lock().unwrap_or_else(PoisonError::into_inner))
+}

@@ -1,0 +1,76 @@
+//! Chance over a night with kured: its flags, its lock, its process, its question, the replicas, API servers, and people.
+//! A seed draws which kinds of trouble there are at all, and when each comes. Then everything heals, and people take back
+//! what they did.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use super::{NODES, defaults};
+use crate::fakes::kured::settings::Settings as Flags;
+use crate::faults::{Chances, Family, FaultKind};
+use crate::random::Random;
+use crate::scenarios::inject::kured::lock_before;
+use crate::scenarios::{Plan, Setup};
+
+/// What a seed draws.
+pub struct Chaos {
+    /// kured's flags.
+    pub flags: Flags,
+    /// What the lock says before the night begins.
+    pub lock: Option<&'static str>,
+    /// Whether somebody tidies kured's lock in the end.
+    pub tidies: bool,
+    /// Seed, faults of requests, and how long chance reigns.
+    pub plan: Plan,
+}
+
+impl Chaos {
+    /// The night of a seed.
+    #[must_use]
+    pub fn of(seed: u64) -> Self {
+        let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x00c0_ffee);
+        let mut one_of = |count: usize| usize::try_from(random.below(count as u64)).unwrap_or(0);
+        let mut flags = defaults::flags();
+        let seconds = Duration::from_secs;
+        // One in ten has a period that is too long for a hand-over: it never begins, and says so.
+        flags.period = [20, 30, 45, 60, 60, 60, 60, 75, 75, 300].map(seconds)[one_of(10)];
+        flags.drain_delay = [0, 0, 0, 10].map(seconds)[one_of(4)];
+        flags.concurrency = [1, 1, 1, 2][one_of(4)];
+        flags.lock_ttl = [0, 0, 0, 0, 90, 1800].map(seconds)[one_of(6)];
+        flags.annotate_nodes = one_of(5) > 0;
+        let lock = lock_before(one_of(12));
+        // About a third of all kinds; oftener those that need a go in the midst of trouble.
+        let thirds = |kind| if matches!(kind, FaultKind::LockWrite | FaultKind::KillHolder) { 2 } else { 1 };
+        let events = Family::Kured.events().into_iter().filter(|kind| one_of(3) < thirds(*kind)).collect();
+        let tidies = one_of(2) == 0;
+        let chances = Chances::drawn(4, || [0, 0, 1, 3, 8][one_of(5)]);
+        let chaos = Duration::from_secs(120 + random.below(900));
+        Self { flags, lock, tidies, plan: Plan { seed, chances, chaos, events, ..Plan::default() } }
+    }
+
+    /// The kinds of trouble that the night can have.
+    #[must_use]
+    pub fn faults(&self) -> BTreeSet<FaultKind> {
+        let requests = FaultKind::ALL.iter().filter(|kind| self.plan.chances.get(**kind) > 0);
+        self.plan.events.iter().chain(requests).copied().chain(self.lock.map(|_| FaultKind::LockBefore)).collect()
+    }
+
+    /// The same night with these kinds of trouble alone.
+    #[must_use]
+    pub fn only(mut self, kinds: &BTreeSet<FaultKind>) -> Self {
+        self.plan.events.retain(|kind| kinds.contains(kind));
+        self.lock = self.lock.filter(|_| kinds.contains(&FaultKind::LockBefore));
+        self.plan.chances = self.plan.chances.only(|kind| kinds.contains(&kind));
+        self
+    }
+
+    /// What the night begins with.
+    #[must_use]
+    pub fn setup(&self) -> Setup<'_> {
+        super::setup(&self.plan, self.flags.clone(), &NODES, |inner, _| {
+            if let Some(text) = self.lock {
+                defaults::hold_lock(inner, text);
+            }
+        })
+    }
+}

@@ -1,0 +1,252 @@
+//! What a night with kured came to, read out of its history and its last state.
+
+use std::collections::BTreeMap;
+
+use maint_core::api::record::{Maintenance, MaintenanceReport};
+use serde_json::Value;
+
+use super::{KuredSimulation, NODES, Scenario};
+use crate::apiserver::object;
+use crate::invariants::History;
+use crate::invariants::views::{KURED_LOCK, LOCK_NOT_KNOWN, in_flight, is_cordoned, is_garbage, locks};
+use crate::scenarios::SimulationResult;
+use crate::scenarios::end::{boots, finding_lines, timeline_lines};
+
+/// The result of a simulation with kured.
+pub type KuredResult = SimulationResult<KuredEnd>;
+
+/// The final state of a simulation with kured.
+#[derive(Debug)]
+pub struct KuredEnd {
+    /// The Maintenances, in order of creation.
+    pub records: Vec<Maintenance>,
+    /// The window reports.
+    pub reports: Vec<MaintenanceReport>,
+    /// The kinds of the delivered notifications, without duplicates.
+    pub delivered: Vec<String>,
+    /// How often each node booted.
+    pub boots: BTreeMap<String, usize>,
+    /// The cordoned nodes.
+    pub cordoned: Vec<String>,
+    /// kured's lock.
+    pub lock: Option<String>,
+    /// kured's log, by node.
+    pub logs: BTreeMap<String, Vec<String>>,
+}
+
+impl KuredEnd {
+    pub(crate) fn of(sim: &KuredSimulation, history: &History) -> Self {
+        let nodes: Vec<_> = sim.base.cluster.lock().store.all("", "nodes").cloned().collect();
+        Self {
+            records: sim.records(),
+            reports: sim.reports(),
+            delivered: sim.base.mail.kinds(),
+            boots: NODES.map(|node| (node.to_owned(), boots(history, node))).into(),
+            cordoned: nodes.iter().filter(|node| is_cordoned(node)).map(|node| object::name(node).to_owned()).collect(),
+            lock: sim.lock(),
+            logs: NODES.map(|node| (node.to_owned(), sim.kureds.log(node))).into(),
+        }
+    }
+}
+
+/// The end of one record.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Run {
+    /// Its node.
+    pub node: String,
+    /// Its phase.
+    pub phase: String,
+    /// Its outcome.
+    pub outcome: String,
+    /// What it says last.
+    pub message: String,
+    /// How often it was granted and taken.
+    pub grants: i64,
+}
+
+impl Run {
+    /// What a record says.
+    #[must_use]
+    pub fn of(record: &Maintenance) -> Self {
+        let status = record.status.clone().unwrap_or_default();
+        Self {
+            node: record.spec.node_name.clone(),
+            phase: record.phase().as_str().to_owned(),
+            outcome: status.outcome,
+            message: status.message,
+            grants: status.kured.map_or(0, |kured| kured.grants),
+        }
+    }
+}
+
+impl KuredResult {
+    /// The runs, in the order in which their records were created.
+    #[must_use]
+    pub fn runs(&self) -> Vec<Run> {
+        self.end.records.iter().map(Run::of).collect()
+    }
+
+    /// The phase and outcome of each run.
+    #[must_use]
+    pub fn ends(&self) -> Vec<String> {
+        self.runs().iter().map(|run| format!("{} {}", run.phase, run.outcome).trim().to_owned()).collect()
+    }
+
+    /// Nodes in the order in which runs cordoned them.
+    #[must_use]
+    pub fn order(&self) -> Vec<&str> {
+        let began = |record: &Maintenance| {
+            let timeline = &record.status.as_ref()?.timeline;
+            timeline.iter().find(|entry| entry.phase.as_str() == "Cordoning").map(|entry| entry.at.to_string())
+        };
+        let mut found: Vec<(String, &str)> =
+            self.end.records.iter().filter_map(|one| Some((began(one)?, one.spec.node_name.as_str()))).collect();
+        found.sort();
+        found.into_iter().map(|(_, node)| node).collect()
+    }
+
+    /// What stopped runs that were in flight, each time that it changed: the record keeps the last look alone.
+    fn held_up(&self) -> Vec<String> {
+        let mut lines: Vec<String> = Vec::new();
+        for step in &self.history.steps {
+            let records = step.changes.iter().filter(|change| change.key.resource.resource == "maintenances");
+            for record in records.filter_map(|change| change.after.as_ref()).filter(|one| in_flight(one)) {
+                let findings = record.pointer("/status/findings").and_then(Value::as_array);
+                for one in findings.into_iter().flatten().filter(|one| object::text(one, "/status") != "warn") {
+                    let (name, gate) = (object::name(record), object::text(one, "/gate"));
+                    let (reason, message) = (object::text(one, "/reason"), object::text(one, "/message"));
+                    lines.push(format!("{} {name} held up: {gate} {reason}: {message}", step.at));
+                }
+            }
+        }
+        lines
+    }
+
+    /// What a person would read of the records, the reports, and kured's logs.
+    #[must_use]
+    pub fn story(&self) -> String {
+        let mut lines = Vec::new();
+        for record in &self.end.records {
+            let status = record.status.clone().unwrap_or_default();
+            let name = record.metadata.name.clone().unwrap_or_default();
+            lines.push(format!("--- {name}: {} {} {}", status.phase, status.outcome, status.message));
+            lines.extend(timeline_lines(&status).chain(finding_lines(&status)));
+            let waits = status.outbox.iter().filter(|entry| entry.delivered_to.is_empty());
+            lines.extend(waits.map(|entry| format!("not delivered: {}", entry.kind)));
+            lines.push(format!("kured {:?} asked {:?}", status.kured, record.metadata.annotations));
+        }
+        lines.extend(self.held_up());
+        for report in &self.end.reports {
+            lines.push(format!("=== {:?} {:?}", report.metadata.name, report.status));
+        }
+        lines.extend(self.injected.iter().map(|(at, what)| format!("{at} befell: {what:?}")));
+        for (node, log) in &self.end.logs {
+            lines.extend(log.iter().map(|line| format!("kured {node}: {line}")));
+        }
+        lines.push(format!("lock {:?}, cordoned {:?}, boots {:?}", self.end.lock, self.end.cordoned, self.end.boots));
+        lines.join("\n")
+    }
+}
+
+impl Scenario {
+    /// What differs from what the scenario says.
+    #[must_use]
+    pub fn differences(&self, night: &KuredResult) -> Vec<String> {
+        let mut found = Vec::new();
+        let mut differ = |what: &str, seen: String, wanted: String| {
+            if seen != wanted {
+                found.push(format!("{what}: {seen}, wanted {wanted}"));
+            }
+        };
+        let mut ends: Vec<(String, String, String)> =
+            night.runs().into_iter().map(|run| (run.node, run.phase, run.outcome)).collect();
+        // By node, and of one node by creation.
+        ends.sort_by(|a, b| a.0.cmp(&b.0));
+        let wanted: Vec<(String, String, String)> =
+            self.ends.iter().map(|(a, b, c)| ((*a).to_owned(), (*b).to_owned(), (*c).to_owned())).collect();
+        differ("records", format!("{ends:?}"), format!("{wanted:?}"));
+        if let Some(order) = self.order {
+            differ("order", format!("{:?}", night.order()), format!("{order:?}"));
+        }
+        differ("boots", format!("{:?}", night.end.boots.values().collect::<Vec<_>>()), format!("{:?}", self.boots));
+        let grants = (begun(&night.history, "/status/intent"), begun(&night.history, "/status/kured/closing"));
+        differ("grants and closings", format!("{:?}", grants), format!("{:?}", self.grants));
+        let status = night.end.reports.first().and_then(|report| report.status.clone()).unwrap_or_default();
+        differ("verdict", status.verdict.clone(), self.verdict.to_owned());
+        let text = status.outbox.first().map(|entry| entry.text.clone()).unwrap_or_default();
+        for part in self.says {
+            differ(&format!("the report says `{part}`"), text.contains(part).to_string(), "true".to_owned());
+        }
+        let lock = night.end.lock.clone().unwrap_or_default();
+        let as_wanted = if self.lock.is_empty() { lock.is_empty() } else { lock.contains(self.lock) };
+        if !as_wanted {
+            found.push(format!("the lock is `{lock}`, wanted `{}`", self.lock));
+        }
+        for (what, holds) in [
+            ("it came to rest", night.finished),
+            (
+                "one report, delivered",
+                night.end.reports.len() == 1 && night.end.delivered.iter().any(|kind| kind == "report"),
+            ),
+            ("only what is held is cordoned", night.end.cordoned == self.cordoned),
+            ("no invariant was broken", night.violations.is_empty()),
+        ] {
+            if !holds {
+                found.push(format!("not so: {what}"));
+            }
+        }
+        found
+    }
+}
+
+impl KuredSimulation {
+    /// Nothing is at work, all is told, and the report of the window is delivered.
+    #[must_use]
+    pub fn is_at_rest(&self) -> bool {
+        let delivered =
+            |outbox: &[maint_core::api::record::OutboxEntry]| outbox.iter().all(|entry| !entry.delivered_to.is_empty());
+        let reported = self.reports().iter().any(|report| {
+            report.status.as_ref().is_some_and(|status| !status.verdict.is_empty() && delivered(&status.outbox))
+        });
+        reported
+            && !self.lock().is_some_and(|text| has_lock_of_ours(&text))
+            && self.records().iter().all(|record| {
+                let phase = record.phase();
+                let told = record.status.as_ref().is_none_or(|status| delivered(&status.outbox));
+                let let_go =
+                    record.metadata.finalizers.as_ref().is_none_or(Vec::is_empty) || self.keeps_for_garbage(record);
+                match phase.as_str() {
+                    "Pending" => true,
+                    "Held" => told,
+                    _ => phase.is_terminal() && told && let_go,
+                }
+            })
+    }
+}
+
+impl KuredSimulation {
+    /// Whether a record that is over is kept because a lock cannot be read.
+    fn keeps_for_garbage(&self, record: &Maintenance) -> bool {
+        let says = record.status.as_ref().is_some_and(|status| status.message.contains(LOCK_NOT_KNOWN));
+        says && self.lock().is_some_and(|text| is_garbage(&text))
+    }
+}
+
+/// Whether maint has an entry in a lock.
+#[must_use]
+pub fn has_lock_of_ours(text: &str) -> bool {
+    let daemon_set = serde_json::json!({"metadata": {"annotations": {KURED_LOCK: text}}});
+    locks(&daemon_set).iter().any(|entry| entry.get("maint").is_some())
+}
+
+/// How often something appeared in the status of a record.
+fn begun(history: &History, pointer: &str) -> usize {
+    let there = |record: &Value| record.pointer(pointer).is_some_and(|value| !value.is_null());
+    let changes = history.steps.iter().flat_map(|step| &step.changes);
+    let ours = changes.filter(|change| change.key.resource.resource == "maintenances");
+    ours.filter(|change| {
+        change.after.as_ref().is_some_and(|after| there(after))
+            && !change.before.as_ref().is_some_and(|before| there(before))
+    })
+    .count()
+}

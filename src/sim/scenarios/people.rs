@@ -1,0 +1,182 @@
+//! People and programs: all that they do goes through the port that the command line uses.
+
+use std::time::Duration;
+
+use maint_core::api::record::{Maintenance, MaintenanceSpec, Word};
+use maint_core::api::{Time, Trigger};
+use maint_engine::execute::{Calls as _, Form, WriteError};
+use maint_engine::request::{Field, Requests};
+use maint_engine::runtime::Clock;
+use serde_json::{Value, json};
+
+use super::kured::record_key;
+use super::transport::TransportCalls;
+use super::{RECORD, Simulation, TARGET};
+use crate::apiserver::ObjectKey;
+use crate::apiserver::object::At as _;
+use crate::clock::sleep;
+
+/// Somebody with the operator's rights.
+pub struct Person<'a> {
+    sim: &'a Simulation,
+    requests: Requests<TransportCalls>,
+    calls: TransportCalls,
+    name: &'static str,
+}
+
+impl<'a> Person<'a> {
+    /// A person, or a program.
+    #[must_use]
+    pub fn new(sim: &'a Simulation, name: &'static str) -> Self {
+        let clock = Clock::simulated(sim.cluster.clock().now());
+        let calls = sim.calls(name, vec![2, 1, 0], &clock);
+        let requests = Requests::through(calls.clone(), clock, sim.settings.namespace.clone());
+        Self { sim, requests, calls, name }
+    }
+
+    fn word(&self) -> Word {
+        let at = Time::from(self.sim.cluster.clock().now());
+        Word { by: self.name.to_owned(), at, ..Word::default() }
+    }
+
+    /// Makes the record.
+    pub async fn asks(&self, scope: &str, action: &str, command_waits: bool) {
+        self.makes((RECORD, TARGET), Trigger::Manual, scope, action, command_waits).await;
+    }
+
+    /// Asks for another node's reboot by a pod.
+    pub async fn asks_for(&self, record: &str, node: &str) {
+        self.makes((record, node), Trigger::Manual, "reboot", "pod", false).await;
+    }
+
+    /// Makes the record as something unattended does.
+    pub async fn wishes(&self, scope: &str, action: &str) {
+        self.makes((RECORD, TARGET), Trigger::Unattended, scope, action, false).await;
+    }
+
+    pub(super) async fn makes(
+        &self,
+        (name, node): (&str, &str),
+        trigger: Trigger,
+        scope: &str,
+        action: &str,
+        command_waits: bool,
+    ) {
+        let spec = MaintenanceSpec {
+            node_name: node.to_owned(),
+            scope: scope.to_owned(),
+            action: action.into(),
+            trigger: trigger.into(),
+            requested_by: self.name.to_owned(),
+            reason: "a new kernel".to_owned(),
+            command_waits,
+            start_timeout_seconds: Some(3600),
+            ..MaintenanceSpec::default()
+        };
+        self.creates(&Maintenance::new(name, spec)).await;
+    }
+
+    /// Creates a record; one of that name is as good.
+    pub(crate) async fn creates(&self, record: &Maintenance) {
+        loop {
+            match self.requests.create(record).await {
+                Ok(_) | Err(WriteError::Conflict(_)) => return,
+                Err(_) => sleep(Duration::from_secs(1)).await,
+            }
+        }
+    }
+
+    /// Says a word in the record, until it is heard.
+    pub async fn says(&self, field: Field) {
+        self.says_in(RECORD, field, false).await;
+    }
+
+    /// The same in any record, with `--accept` or without, unless it is gone.
+    pub async fn says_in(&self, record: &str, field: Field, accept: bool) {
+        let word = Word { accept, ..self.word() };
+        while self.requests.say(record, field, &word, None).await.is_err()
+            && self.sim.object(&record_key(record)).is_some()
+        {
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// As `kubectl cordon` does it, or `uncordon`: nothing is written where it is so already.
+    pub async fn cordons(&self, node: &str, on: bool) {
+        let path = format!("/api/v1/nodes/{node}?fieldManager=kubectl-cordon");
+        let body = json!({"spec": {"unschedulable": on.then_some(true)}});
+        while self.calls.call(http::Method::PATCH, &path, Form::Merge, body.clone()).await.is_err() {
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// Whether the cordon of a node is kubectl's.
+    #[must_use]
+    pub fn has_cordoned(&self, node: &str) -> bool {
+        let Some(node) = self.sim.object(&ObjectKey::node(node)) else { return false };
+        let entries = node.at("/metadata/managedFields").and_then(Value::as_array);
+        entries.into_iter().flatten().any(|entry| {
+            entry.at("/manager").and_then(Value::as_str) == Some("kubectl-cordon")
+                && entry.at("/fieldsV1/f:spec/f:unschedulable").is_some()
+        })
+    }
+
+    /// Tries `kubectl delete` on a path, once; whether that worked.
+    pub async fn deletes(&self, path: &str) -> bool {
+        self.calls.call(http::Method::DELETE, path, Form::Json, json!({})).await.is_ok()
+    }
+
+    /// Halts everything, or ends the halt.
+    pub async fn halts(&self, on: bool) {
+        let since = Time::from(self.sim.cluster.clock().now());
+        let halt = json!({"by": self.name, "reason": "wait", "since": since});
+        while self.requests.halt(on.then_some(&halt)).await.is_err() {
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// Holds the node, or releases it.
+    pub async fn holds(&self, on: bool) {
+        self.holds_node(TARGET, on).await;
+    }
+
+    /// The same for any node.
+    pub async fn holds_node(&self, node: &str, on: bool) {
+        let since = Time::from(self.sim.cluster.clock().now());
+        let hold = json!({"by": self.name, "reason": "mine", "since": since});
+        while self.requests.hold(node, on.then_some(&hold)).await.is_err() {
+            sleep(Duration::from_secs(1)).await;
+        }
+    }
+
+    /// Waits for a valid go, claims the command by compare-and-swap, and says whether it was ours to run.
+    pub async fn claims(&self) -> bool {
+        loop {
+            sleep(Duration::from_millis(700)).await;
+            let Some(record) = self.sim.record() else { return false };
+            if record.phase().is_terminal() {
+                return false;
+            }
+            let now = self.sim.cluster.clock().now();
+            let valid = record
+                .status
+                .as_ref()
+                .and_then(|status| status.intent.as_ref())
+                .is_some_and(|intent| intent.valid_until.instant().is_some_and(|until| now < until));
+            if !valid || record.spec.claimed.is_some() {
+                continue;
+            }
+            let version = record.metadata.resource_version.as_deref();
+            // Where somebody wrote in between, it looks again.
+            if self.requests.say(RECORD, Field::Claimed, &self.word(), version).await.is_ok() {
+                return true;
+            }
+        }
+    }
+
+    /// The node goes down and comes back.
+    pub fn reboots(&self) {
+        let down = super::defaults::pace().reboot;
+        self.sim.with(|world, inner, now| world.reboot(inner, TARGET, down, now));
+    }
+}

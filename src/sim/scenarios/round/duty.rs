@@ -1,0 +1,139 @@
+//! The person on duty: asks for the nodes, and when trouble is over does what a runbook would say, and no more.
+
+use std::convert::Infallible;
+use std::time::Duration;
+
+use maint_core::api::{Reason, Trigger, names};
+use maint_engine::request::Field;
+use serde_json::{Value, json};
+
+use super::{LOOK, Shape, Wish, end, is_active, next_wanted, node_of, records};
+use crate::apiserver::object::At as _;
+use crate::apiserver::{ObjectKey, object};
+use crate::clock::sleep;
+use crate::invariants::views::{label, phase};
+use crate::scenarios::{Person, Simulation};
+
+/// How long k3s takes to start again.
+pub(crate) const RESTART: Duration = Duration::from_secs(15);
+/// How long a held run is left to heal by itself.
+const PATIENCE: jiff::SignedDuration = jiff::SignedDuration::from_secs(30);
+
+pub(super) struct Duty<'a> {
+    sim: &'a Simulation,
+    shape: &'a Shape,
+    person: Person<'a>,
+    /// Whether the nodes are still left to their annotations.
+    unattended: bool,
+    asked: usize,
+}
+
+impl<'a> Duty<'a> {
+    /// Annotates the nodes where they are wished for so.
+    pub(super) fn begin(sim: &'a Simulation, shape: &'a Shape) -> Self {
+        let unattended = shape.wish == Wish::Annotation;
+        let duty = Self { sim, shape, person: Person::new(sim, "person"), unattended, asked: 0 };
+        duty.annotate();
+        duty
+    }
+
+    /// Goes from node to node, whatever happens.
+    pub(super) async fn works(&mut self) -> Infallible {
+        loop {
+            self.goes_on().await;
+            sleep(LOOK).await;
+        }
+    }
+
+    /// The same until all is done, with an eye on what waits for a person.
+    pub(super) async fn mends(&mut self) {
+        while next_wanted(self.shape, &records(self.sim)).is_some() || !end::left(self.sim, self.shape).is_empty() {
+            let records = records(self.sim);
+            // After a run that went wrong the window begins no other, and a wish may have gone with its record.
+            let went_wrong = |record: &Value| {
+                matches!(phase(record), "Held" | "Failed" | "Cancelled") || is_blocked(record, "/gate", "window")
+            };
+            let idle = !records.iter().any(|record| is_active(record));
+            if self.unattended && (idle || records.iter().any(|record| went_wrong(record))) {
+                self.unattended = false;
+                self.annotate();
+            }
+            for record in &records {
+                self.looks_after(record).await;
+            }
+            if end::unproven(self.sim).iter().any(|why| why.contains(Reason::CoreDNSReplicasColocated.as_str())) {
+                self.spreads_dns().await;
+            }
+            self.goes_on().await;
+            sleep(LOOK).await;
+        }
+    }
+
+    async fn looks_after(&self, record: &Value) {
+        let (name, now) = (object::name(record), self.sim.cluster.clock().now());
+        let held_long = || object::time(record, "/status/heldAt").is_some_and(|at| now > at + PATIENCE);
+        let says = |field, accept| self.person.says_in(name, field, accept);
+        if is_active(record) && is_blocked(record, "/reason", Reason::CoreDNSReplicasColocated.as_str()) {
+            self.spreads_dns().await;
+        }
+        match (phase(record), object::text(record, "/status/outcome")) {
+            ("Pending", _) if !self.unattended && object::text(record, "/spec/trigger") != Trigger::Manual.as_str() => {
+                says(Field::Cancel, false).await;
+            }
+            ("Held", "NodeDidNotReboot" | "ActionFailed") => says(Field::Cancel, true).await,
+            ("Held", _) if held_long() => says(Field::Resume, false).await,
+            _ => {}
+        }
+    }
+
+    /// Nothing moves a pod that runs: of two on one node, one is deleted.
+    async fn spreads_dns(&self) {
+        let pods: Vec<_> = self.sim.cluster.lock().store.all("", "pods").cloned().collect();
+        let dns = pods.iter().filter(|pod| label(pod, "k8s-app") == Some("kube-dns") && object::is_true(pod, "Ready"));
+        if let [one, other] = dns.collect::<Vec<_>>()[..]
+            && node_of(one) == node_of(other)
+        {
+            self.person.deletes(&format!("/api/v1/namespaces/kube-system/pods/{}", object::name(one))).await;
+        }
+    }
+
+    /// Restarts k3s where a record says go, and asks for the next node when nothing is at work.
+    async fn goes_on(&mut self) {
+        let records = records(self.sim);
+        let restarts = self.shape.wish == Wish::Restart;
+        if let Some(record) = records.iter().find(|record| is_active(record)) {
+            if restarts && record.at("/status/committedAt").is_some() && record.at("/spec/actionDone").is_none() {
+                self.sim.with(|world, inner, now| world.restart_k3s(inner, node_of(record), RESTART, now));
+                sleep(RESTART).await;
+                self.person.says_in(object::name(record), Field::ActionDone, false).await;
+            }
+        } else if let Some(node) = next_wanted(self.shape, &records).filter(|_| !self.unattended) {
+            self.asked += 1;
+            let (scope, action) = if restarts { ("service-restart", "external") } else { ("reboot", "pod") };
+            self.person
+                .makes((&format!("{node}-asked{}", self.asked), node), Trigger::Manual, scope, action, false)
+                .await;
+        }
+    }
+
+    /// Sets the annotation of all nodes that are wanted, or takes it off.
+    fn annotate(&self) {
+        let change = |node: &mut Value| {
+            let annotations = object::map(&mut node["metadata"], "annotations");
+            if self.unattended {
+                annotations.insert(names::ANNOTATION_REBOOT_REQUESTED.to_owned(), json!("a new kernel"));
+            } else {
+                annotations.remove(names::ANNOTATION_REBOOT_REQUESTED);
+            }
+        };
+        for node in &self.shape.wanted {
+            self.sim.with(|_, inner, _| inner.store.edit(&ObjectKey::node(node), change));
+        }
+    }
+}
+
+/// Whether a record says that it is blocked, by a finding with this in a field.
+fn is_blocked(record: &Value, field: &str, value: &str) -> bool {
+    let mut findings = record.at("/status/findings").and_then(Value::as_array).into_iter().flatten();
+    findings.any(|one| object::text(one, field) == value && object::text(one, "/status") == "block")
+}

@@ -1,0 +1,125 @@
+//! What a round came to.
+
+use serde_json::Value;
+
+use super::{Shape, is_active, next_wanted, records};
+use crate::apiserver::object;
+use crate::apiserver::object::At as _;
+use crate::cluster::ACTION_NAMESPACE;
+use crate::invariants::History;
+use crate::invariants::views::{boot_id, changes, is_cordoned, owner, phase};
+use crate::scenarios::{Simulation, SimulationResult};
+
+/// The result of a round.
+pub type RoundResult = SimulationResult<RoundEnd>;
+
+/// The final state of a round.
+#[derive(Debug)]
+pub struct RoundEnd {
+    /// What is unfinished or unhealthy, as text.
+    pub left: Vec<String>,
+    shape: Shape,
+}
+
+impl RoundEnd {
+    pub(super) fn of(sim: &Simulation, shape: &Shape, history: &History) -> Self {
+        Self { left: [left(sim, shape), undelivered(history)].concat(), shape: shape.clone() }
+    }
+}
+
+/// The last state of every Maintenance, including deleted ones, in order of creation.
+fn last_states(history: &History) -> Vec<&Value> {
+    let mut last: Vec<&Value> = Vec::new();
+    let written = history.steps.iter().flat_map(|step| changes(step, "maint.dev", "maintenances"));
+    for record in written.filter_map(|change| change.after.as_deref()) {
+        match last.iter_mut().find(|known| object::uid(known) == object::uid(record)) {
+            Some(known) => *known = record,
+            None => last.push(record),
+        }
+    }
+    last
+}
+
+/// Notifications lost with a deleted Maintenance. `notifications-delivered` checks only those that still exist.
+fn undelivered(history: &History) -> Vec<String> {
+    let deleted = last_states(history).into_iter().filter(|record| object::is_deleting(record));
+    deleted
+        .flat_map(|record| list(record, "/status/outbox"))
+        .filter(|entry| !history.mail.iter().any(|(id, _)| id == object::text(entry, "/id")))
+        .map(|entry| format!("nobody was told: {}", object::text(entry, "/text")))
+        .collect()
+}
+
+impl RoundResult {
+    /// Phase and outcome of each run.
+    #[must_use]
+    pub fn ends(&self) -> Vec<String> {
+        last_states(&self.history).into_iter().map(end_of).collect()
+    }
+
+    /// What a person would read of the records, and what befell them, by time.
+    #[must_use]
+    pub fn story(&self) -> String {
+        let befell = self.injected.iter().map(|(at, kind)| (object::seconds(*at), format!("befell: {}", kind.name())));
+        let (mut lines, mut ends): (Vec<_>, _) = (befell.collect(), Vec::new());
+        for record in last_states(&self.history) {
+            let name = object::name(record);
+            for entry in list(record, "/status/timeline") {
+                let [at, phase, message] = ["/at", "/phase", "/message"].map(|field| object::text(entry, field));
+                lines.push((at.to_owned(), format!("{name} {phase}: {message}")));
+            }
+            ends.push(format!("{name} is {}: {}", end_of(record), object::text(record, "/status/message")));
+        }
+        lines.sort_by(|a, b| a.0.cmp(&b.0));
+        let lines = lines.into_iter().map(|(at, what)| format!("{at} {what}"));
+        [format!("{:?}", self.end.shape)].into_iter().chain(lines).chain(ends).collect::<Vec<_>>().join("\n")
+    }
+}
+
+fn end_of(record: &Value) -> String {
+    format!("{} {}", phase(record), object::text(record, "/status/outcome")).trim().to_owned()
+}
+
+fn list<'a>(record: &'a Value, pointer: &str) -> &'a [Value] {
+    record.at(pointer).and_then(Value::as_array).map_or(&[], Vec::as_slice)
+}
+
+/// What keeps a round from being over: a wish, a run, something of ours, or something that is not whole.
+pub(super) fn left(sim: &Simulation, shape: &Shape) -> Vec<String> {
+    let records = records(sim);
+    let mut left: Vec<String> =
+        next_wanted(shape, &records).map(|node| format!("{node} was not maintained")).into_iter().collect();
+    for record in &records {
+        let told = list(record, "/status/outbox").iter().all(|entry| entry.at("/deliveredTo/0").is_some());
+        if is_active(record) || object::has_finalizers(record) || !told {
+            left.push(format!("record {} is not at rest", object::name(record)));
+        }
+    }
+    left.extend(unproven(sim));
+    sim.with(|world, inner, _| {
+        let marked = inner.store.all("", "nodes").filter(|node| is_cordoned(node) || owner(node).is_some());
+        left.extend(marked.map(|node| format!("node {} is not given back", object::name(node))));
+        let pods = inner.store.all("", "pods");
+        let odd = pods.filter(|pod| !object::is_true(pod, "Ready") || object::namespace(pod) == ACTION_NAMESPACE);
+        left.extend(odd.map(|pod| format!("pod {} is left over, or not Ready", object::name(pod))));
+        let volumes = world.longhorn().into_iter().flat_map(|longhorn| &longhorn.volumes);
+        left.extend(
+            volumes.filter(|(_, volume)| !volume.is_whole()).map(|(name, _)| format!("volume {name} is not whole")),
+        );
+    });
+    left
+}
+
+/// Boots without their proof, and post-checks or sweeps that are not clear and told.
+pub(super) fn unproven(sim: &Simulation) -> Vec<String> {
+    let inner = sim.cluster.lock();
+    let is_proven =
+        |node: &Value| object::annotation(node, "maint.dev/proven").is_some_and(|proof| proof.contains(boot_id(node)));
+    let nodes = inner.store.all("", "nodes").filter(|node| !is_proven(node));
+    let open = inner.store.all("maint.dev", "maintenancereports").filter(|report| {
+        let told = list(report, "/status/outbox").iter().all(|entry| entry.at("/deliveredTo/0").is_some());
+        object::text(report, "/spec/kind") != "window" && !(told && object::text(report, "/status/verdict") == "clear")
+    });
+    let open = open.map(|report| format!("a report is not at rest: {}", object::text(report, "/status/message")));
+    nodes.map(|node| format!("node {} is not proven", object::name(node))).chain(open).collect()
+}

@@ -1,0 +1,270 @@
+//! The whole cluster goes off and on, with nobody asking for anything: what the service proves, tells and writes.
+
+use std::collections::BTreeSet;
+
+use maint_core::api::Verdict;
+use maint_core::api::record::{FindingRecord, MaintenanceReport};
+use maint_core::monitor::verdict_of;
+use serde_json::json;
+
+use super::*;
+use crate::apiserver::http::{Cut, Inner};
+use crate::apiserver::proxy::Cell;
+use crate::cluster::fixture::LONGHORN_NAMESPACE;
+use crate::cluster::{self, LEARNER_ANNOTATION, START_ANNOTATION, World};
+use crate::faults::Fault;
+use crate::scenarios::{Person, REPLICAS, begin};
+
+const MINUTE: Duration = Duration::from_secs(60);
+
+/// Plays a script once the service has adopted the cluster; no invariant may break, and the script must end.
+fn night(transport: Transport, script: impl AsyncFnOnce(&Simulation)) -> RoundResult {
+    let shape = Shape { wanted: Vec::new(), strict: false, ..Shape::tight() };
+    let (plan, mut ended) = (Plan { seed: 1, ..Plan::default() }, false);
+    let round = crate::sample::block_on(live(transport, &shape, &plan, async |sim| {
+        all_is_proven(sim).await;
+        assert_eq!(sim.mail.kinds(), ["post-check"], "the first day is one post-check");
+        script(sim).await;
+        ended = true;
+    }));
+    assert!(
+        ended && round.violations.is_empty(),
+        "{:?}\n{:?}\n{:#?}",
+        round.violations,
+        round.end.left,
+        round.history.mail
+    );
+    round
+}
+
+fn reports(sim: &Simulation) -> Vec<MaintenanceReport> {
+    let inner = sim.cluster.lock();
+    let all = inner.store.all("maint.dev", "maintenancereports");
+    all.map(|report| serde_json::from_value(Value::clone(report)).expect("a report")).collect()
+}
+
+async fn all_is_proven(sim: &Simulation) {
+    sleep(LOOK).await;
+    while !end::unproven(sim).is_empty() {
+        sleep(LOOK).await;
+    }
+}
+
+/// Waits for the verdict of the report after that of the first day.
+async fn verdict(sim: &Simulation) -> (Verdict, Vec<FindingRecord>) {
+    loop {
+        if let Some((verdict, report)) = reports(sim).get(1).and_then(|one| Some((verdict_of(one)?, one.clone()))) {
+            return (verdict, report.status.and_then(|status| status.check).expect("a check").findings);
+        }
+        sleep(LOOK).await;
+    }
+}
+
+/// All that the service wrote is its own, and of nodes only the proof.
+fn assert_nothing_was_touched(round: &RoundResult) {
+    let ours = round.history.steps.iter().filter(|step| REPLICAS.contains(&step.client.as_str()));
+    let writes: Vec<_> = ours.filter(|step| !step.changes.is_empty()).collect();
+    let written: BTreeSet<&str> = writes.iter().map(|step| step.resource.as_str()).collect();
+    assert_eq!(written, ["configmaps", "events", "leases", "maintenancereports", "nodes"].into());
+    for body in writes.iter().filter(|step| step.resource == "nodes").map(|step| step.body.as_ref().expect("a body")) {
+        let (version, proof) =
+            (&body["metadata"]["resourceVersion"], &body["metadata"]["annotations"]["maint.dev/proven"]);
+        let wanted = json!({"metadata": {"resourceVersion": version, "annotations": {"maint.dev/proven": proof}}});
+        assert_eq!(body.to_string(), wanted.to_string());
+    }
+}
+
+#[test]
+fn a_planned_power_cycle_is_proven_under_the_halt_and_marked_after_it() {
+    for transport in [Transport::Typed, Transport::Api] {
+        let round = night(transport, async |sim| {
+            let person = Person::new(sim, "person");
+            person.halts(true).await;
+            inject::round::power_cycle(sim, 2 * MINUTE).await;
+            assert_eq!(verdict(sim).await.0, Verdict::Clear);
+            assert!(sim.with(|world, _, _| {
+                world.longhorn().expect("Longhorn").volumes.values().all(cluster::longhorn::Volume::is_whole)
+            }));
+            sleep(3 * MINUTE).await;
+            assert_eq!(end::unproven(sim).len(), 3);
+            person.halts(false).await;
+            all_is_proven(sim).await;
+            assert_eq!(reports(sim).len(), 2);
+        });
+        assert_nothing_was_touched(&round);
+        assert!(
+            round.history.mail[1].1.starts_with("post-check (every node booted): all is whole"),
+            "{:?}",
+            round.history.mail
+        );
+    }
+}
+
+fn seed(inner: &mut Inner, object: Value) {
+    inner.store.seed(object, begin()).expect("it is new");
+}
+
+/// A DaemonSet whose pods do not get Ready in this night.
+fn stuck(inner: &mut Inner, name: &str) {
+    let labels = json!({"k8s-app": name});
+    let pod = json!({"metadata": {"labels": labels, "annotations": {START_ANNOTATION: "9000"}},
+        "spec": {"containers": [{"name": "main", "image": name}]}});
+    seed(
+        inner,
+        json!({"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": name, "namespace": "kube-system"},
+        "spec": {"selector": {"matchLabels": labels}, "template": pod}}),
+    );
+}
+
+fn edit(inner: &mut Inner, key: &ObjectKey, change: fn(&mut Value)) {
+    assert!(inner.store.edit(key, change), "{key:?}");
+}
+
+/// The line that must come first, and what is left wrong at power-on.
+#[rustfmt::skip]
+const LEFT: &[(&str, fn(&mut World, &mut Inner, jiff::Timestamp))] = &[
+    ("nodes-ready", |world, inner, now| world.power_off(inner, "n3", now)),
+    ("control-plane", |_, inner, _| inner.servers[2].ready = false),
+    ("control-plane", |_, inner, _| edit(inner, &ObjectKey::node("n3"), |node| object::annotate(node, LEARNER_ANNOTATION, ""))),
+    ("kubelet-reachability", |_, inner, _| inner.cells.extend([((0, "n2".to_owned()), Cell::CutLiveKept)])),
+    ("network-agent", |_, inner, _| stuck(inner, "cilium")),
+    ("daemon-sets", |_, inner, _| stuck(inner, "exporter")),
+    ("cordons", |_, inner, _| edit(inner, &ObjectKey::node("n3"), |node| node["spec"]["unschedulable"] = json!(true))),
+    ("coredns-replicas", |_, inner, _| {
+        inner.store.remove(&ObjectKey::new("autoscaling", "horizontalpodautoscalers", "kube-system", "coredns"));
+        edit(inner, &ObjectKey::new("apps", "deployments", "kube-system", "coredns"), |dns| dns["spec"]["replicas"] = json!(1));
+    }),
+    ("longhorn-volumes", |world, _, _| world.longhorn().expect("Longhorn").settings.rebuild_step = 0),
+    ("longhorn-system", |_, inner, _| seed(inner, json!({"apiVersion": "longhorn.io/v1beta2", "kind": "InstanceManager",
+        "metadata": {"name": "orphan", "namespace": LONGHORN_NAMESPACE}, "spec": {"nodeID": "n9", "type": "aio"},
+        "status": {"currentState": "running"}}))),
+    ("attachments", |_, inner, _| seed(inner, json!({"apiVersion": "storage.k8s.io/v1", "kind": "VolumeAttachment",
+        "metadata": {"name": "stale"}, "spec": {"attacher": "csi", "nodeName": "n9", "source": {"persistentVolumeName": "pv"}},
+        "status": {"attached": true}}))),
+    ("databases", |_, inner, _| {
+        edit(inner, &ObjectKey::new("postgresql.cnpg.io", "clusters", "default", "db"), |db| db["spec"]["instances"] = json!(4));
+    }),
+];
+
+#[test]
+fn with_one_fault_of_each_kind_left_it_is_red_and_that_fault_comes_first() {
+    let mut firsts = Vec::new();
+    for (id, leave) in LEFT {
+        let round = night(Transport::Typed, async |sim| {
+            inject::round::power_cycle(sim, MINUTE).await;
+            sleep(Duration::from_millis(100)).await;
+            sim.with(leave);
+            let (verdict, findings) = verdict(sim).await;
+            firsts.push((verdict.exit_code(), findings[0].gate.clone()));
+            sleep(3 * MINUTE).await;
+            assert_eq!(sim.mail.kinds(), ["post-check"; 2], "{id} is told once");
+            Person::new(sim, "person").cordons("n3", false).await;
+        });
+        assert_nothing_was_touched(&round);
+    }
+    assert_eq!(firsts, LEFT.iter().map(|(id, _)| (3, (*id).to_owned())).collect::<Vec<_>>());
+    println!("figure power_cycle.faults.simulated {} faults", firsts.len());
+}
+
+/// No gate of a start asks for another node's DaemonSets: only the post-check stands in the way.
+#[test]
+fn no_run_starts_while_it_is_red() {
+    night(Transport::Typed, async |sim| {
+        inject::round::power_cycle(sim, MINUTE).await;
+        sim.with(|_, inner, _| stuck(inner, "exporter"));
+        assert_eq!(verdict(sim).await.0, Verdict::Blocked);
+        Person::new(sim, "person").asks("reboot", "pod", false).await;
+        sleep(MINUTE).await;
+        let waits = sim.record().and_then(|record| record.status).expect("a status").message;
+        assert!(waits.starts_with("waits: control (PostCheckRed)"), "{waits}");
+        sim.with(|_, inner, _| inner.store.remove(&ObjectKey::new("apps", "daemonsets", "kube-system", "exporter")));
+        sim.until(|_| false).await;
+        sleep(3 * MINUTE).await;
+        assert_eq!((sim.phase().as_str(), reports(sim).len()), ("Succeeded", 2), "a run's reboot needs none");
+    });
+}
+
+#[test]
+fn a_restart_of_k3s_between_two_looks_is_seen() {
+    for (transport, wait) in [(Transport::Typed, 20), (Transport::Typed, 40), (Transport::Api, 20)] {
+        let round = night(transport, async |sim| {
+            sleep(Duration::from_secs(wait)).await;
+            sim.with(|world, inner, now| world.restart_k3s(inner, "n3", Duration::from_secs(8), now));
+            verdict(sim).await;
+            all_is_proven(sim).await;
+        });
+        assert!(
+            round.history.mail[1].1.starts_with("post-check (API server n3 came back)"),
+            "{:?}",
+            round.history.mail
+        );
+    }
+}
+
+#[test]
+fn a_pair_that_breaks_by_day_is_one_message_whoever_leads() {
+    let round = night(Transport::Api, async |sim| {
+        sim.with(|_, inner, _| inner.cells.insert((0, "n2".to_owned()), Cell::CutLiveKept));
+        assert_eq!(verdict(sim).await.0, Verdict::Blocked);
+        sleep(2 * MINUTE).await;
+        let state = sim.object(&ObjectKey::new("", "configmaps", "maint", "maint-state")).expect("a state");
+        assert!(object::text(&state, "/data/since").contains("KubeletUnreachable"), "{state}");
+        inject::kill_replicas(sim);
+        sleep(3 * MINUTE).await;
+        sim.with(|_, inner, _| inner.cells.clear());
+        all_is_proven(sim).await;
+        assert_eq!(sim.mail.kinds(), ["post-check", "matrix", "matrix"]);
+    });
+    assert_nothing_was_touched(&round);
+}
+
+#[test]
+fn a_leader_that_dies_at_any_write_is_continued() {
+    let mut met = BTreeSet::new();
+    for k in (1..=40).step_by(crate::sample::or_full(10, 1)) {
+        let mut power_on = 0;
+        let round = night(Transport::Typed, async |sim| {
+            inject::round::power_cycle(sim, MINUTE).await;
+            power_on = sim.cluster.lock().trace.steps().len();
+            for name in REPLICAS {
+                let faults = &mut sim.cluster.lock().faults;
+                faults.on_write(name, faults.writes(name) + k, Fault::StopUnanswered);
+            }
+            all_is_proven(sim).await;
+            sleep(2 * MINUTE).await;
+            assert_eq!((reports(sim).len(), sim.mail.kinds().len()), (2, 2), "write {k}");
+        });
+        for name in REPLICAS {
+            let own = round.history.steps[power_on..].iter().filter(|step| step.client == name);
+            let writes = own.filter(|step| matches!(step.verb, "create" | "update" | "patch"));
+            met.extend(
+                (1..).zip(writes).find(|(n, _)| *n == k).map(|(_, step)| format!("{} {}", step.verb, step.resource)),
+            );
+        }
+    }
+    if crate::sample::is_full() {
+        for write in ["create maintenancereports", "update maintenancereports", "patch nodes"] {
+            assert!(met.contains(write), "no leader died at {write}: {met:?}");
+        }
+    }
+}
+
+#[test]
+fn an_api_outage_during_a_run_is_notified_while_it_lasts_and_is_in_the_result() {
+    let round = night(Transport::Typed, async |sim| {
+        Person::new(sim, "person").asks("reboot", "pod", false).await;
+        while sim.phase() != "Verifying" {
+            sleep(LOOK).await;
+        }
+        (0..3).for_each(|server| sim.cluster.cut(server, Cut::Refuse));
+        sleep(MINUTE).await;
+        assert_eq!(sim.mail.kinds(), ["post-check", "started", "incident"]);
+        (0..3).for_each(|server| sim.cluster.cut(server, Cut::No));
+        sim.until(|_| false).await;
+        sleep(3 * MINUTE).await;
+        let status = sim.record().and_then(|record| record.status).expect("a status");
+        assert_eq!(status.incidents.iter().map(|incident| incident.kind.as_str()).collect::<Vec<_>>(), ["APIOutage"]);
+    });
+    let (_, result) = round.history.mail.iter().find(|(id, _)| id.ends_with("/finished")).expect("a result");
+    assert!(result.contains("warning: the Kubernetes API was unreachable for"), "{result}");
+}

@@ -1,0 +1,170 @@
+//! What a seed draws before any trouble: the cluster, the settings of the service, and the wishes.
+
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use maint_core::api::{Moment, Policy};
+use maint_core::config::{MonitorSettings, Settings, WhenHealed};
+use maint_core::gates::GATES;
+use serde_json::{Value, json};
+
+use crate::apiserver::http::Inner;
+use crate::cluster::fixture::{self, METRICS_SERVER};
+use crate::cluster::longhorn::{self, DrainPolicy, Longhorn, Volume};
+use crate::cluster::{self, World};
+use crate::random::Random;
+use crate::scenarios::{defaults, scenario};
+
+/// Three servers, then the workers.
+const NODES: [&str; 5] = ["n1", "n2", "n3", "n4", "n5"];
+const SERVERS: usize = 3;
+/// The database.
+const DATABASE: &str = "db";
+
+/// How the nodes are asked for.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Wish {
+    /// By their annotation, all at once and unattended.
+    Annotation,
+    /// By a person, one reboot after the other.
+    Reboot,
+    /// By a person who restarts k3s on one after the other.
+    Restart,
+}
+
+/// A cluster, and what is wanted of it.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Shape {
+    /// Three to five nodes.
+    pub nodes: &'static [&'static str],
+    /// Those that are to be maintained.
+    pub wanted: Vec<&'static str>,
+    /// How.
+    pub wish: Wish,
+    /// Copies of each volume; each has one pod.
+    pub volumes: Vec<usize>,
+    /// Longhorn's settings.
+    pub longhorn: longhorn::Settings,
+    /// Instances of the database; 0 where CloudNativePG is not installed.
+    pub instances: usize,
+    /// How long a node is down: the shortest is over before anybody misses it.
+    pub reboot: Duration,
+    /// Each start of a server sets CoreDNS to one replica.
+    pub resets_coredns: bool,
+    /// What a held run does when its node turns out whole.
+    pub when_healed: WhenHealed,
+    /// Every gate is on `require`, and alerts are asked at every moment.
+    pub strict: bool,
+}
+
+impl Shape {
+    /// The tightest cluster that still has to get through a night: three nodes that each hold a copy of every volume and an
+    /// instance of the database, so that nothing can move or heal while one is cordoned.
+    #[must_use]
+    pub fn tight() -> Self {
+        Self {
+            nodes: &NODES[..SERVERS],
+            wanted: NODES[..SERVERS].to_vec(),
+            wish: Wish::Annotation,
+            volumes: vec![3; 3],
+            longhorn: longhorn::Settings::default(),
+            instances: 3,
+            reboot: Duration::from_secs(90),
+            resets_coredns: false,
+            when_healed: WhenHealed::Finish,
+            strict: true,
+        }
+    }
+
+    /// One by chance, in which every wish can come true.
+    pub fn drawn(random: &mut Random) -> Self {
+        let nodes = &NODES[..random.one_of([3, 3, 3, 4, 5])];
+        let (first, count) = (random.one_of([0, 1, 2, 3, 4]), random.one_of([1, 1, 2, 2, 3]));
+        let volumes: Vec<usize> = (0..random.one_of([1, 2, 3])).map(|_| random.one_of([2, 3])).collect();
+        let has_room = volumes.iter().all(|copies| *copies < nodes.len());
+        let moving = if has_room { DrainPolicy::BlockForEviction } else { DrainPolicy::BlockIfLast };
+        Self {
+            nodes,
+            wanted: nodes.iter().cycle().skip(first).take(count).copied().collect(),
+            wish: random.one_of([Wish::Annotation, Wish::Annotation, Wish::Reboot, Wish::Reboot, Wish::Restart]),
+            volumes,
+            longhorn: longhorn::Settings {
+                policy: random.one_of([
+                    DrainPolicy::BlockIfLast,
+                    DrainPolicy::AllowIfStopped,
+                    DrainPolicy::AlwaysAllow,
+                    moving,
+                ]),
+                replenishment: SignedDuration::from_secs(random.one_of([30, 600, 600])),
+                rebuild_step: random.one_of([10, 25, 50]),
+            },
+            instances: random.one_of([0, 2, 3, 3]),
+            reboot: Duration::from_secs(random.one_of([5, 20, 20, 70])),
+            resets_coredns: random.chance(250),
+            when_healed: random.one_of([WhenHealed::Finish, WhenHealed::Wait]),
+            strict: random.chance(500),
+        }
+    }
+
+    /// The settings of the service: a window that outlasts the night.
+    pub(super) fn settings(&self) -> Settings {
+        let mut settings = defaults::settings(&scenario::WELL);
+        scenario::window(&mut settings, "01:00", "08:00");
+        settings.monitor =
+            MonitorSettings { post_check_timeout_seconds: 180, sweep_seconds: 120, ..MonitorSettings::default() };
+        settings.max_nodes_per_window = 5;
+        settings.run.when_healed = self.when_healed;
+        settings.run.drain_timeout_seconds = 180;
+        settings.run.handover_timeout_seconds = 120;
+        settings.run.return_timeout_seconds = 120;
+        settings.run.settle_timeout_seconds = 240;
+        if self.strict {
+            settings.gates.extend(GATES.iter().map(|gate| (gate.id, Policy::Require)));
+            settings.alerts.alertmanager = "http://alertmanager.monitoring:9093".to_owned();
+            settings.alerts.moments = vec![Moment::Start, Moment::Handover, Moment::Verify, Moment::Settle];
+        }
+        settings
+    }
+
+    /// Creates the initial objects.
+    pub(super) fn prepare(&self, inner: &mut Inner, seed: u64, now: Timestamp) {
+        fixture::three_servers(inner, seed, now);
+        fixture::register_longhorn(&mut inner.store, now);
+        if self.instances > 0 {
+            fixture::database(&mut inner.store, DATABASE, self.instances, now);
+        }
+        let (mut objects, mut random) = (defaults::controllers(now).to_vec(), Random::new(!seed));
+        for (index, name) in self.nodes.iter().enumerate().skip(SERVERS) {
+            objects.push(fixture::node(name, &format!("10.0.0.{}", index + 1), false, &random.uuid(), now));
+        }
+        // One replica and no budget, as k3s has it.
+        let metrics = fixture::application("kube-system", METRICS_SERVER, &json!({"k8s-app": METRICS_SERVER}), 1);
+        objects.extend(metrics.into_iter().take(1));
+        objects.extend((0..self.volumes.len()).map(|index| user_of(&format!("data{index}"))));
+        for object in objects {
+            inner.store.seed(object, now);
+        }
+    }
+
+    /// Creates the controllers, including Longhorn.
+    pub(super) fn world(&self, inner: &Inner, seed: u64, now: Timestamp) -> World {
+        let volumes = self.volumes.iter().enumerate().map(|(index, copies)| {
+            let nodes: Vec<&str> = self.nodes.iter().cycle().skip(index).take(*copies).copied().collect();
+            (format!("data{index}"), Volume::on(&nodes, now))
+        });
+        let longhorn = Longhorn::new(self.longhorn, volumes.collect());
+        let pace = cluster::Settings { reboot: self.reboot, resets_coredns: self.resets_coredns, ..defaults::pace() };
+        let mut world = World::new(!seed.rotate_left(17), pace, &inner.store, now);
+        world.install(longhorn, now);
+        world
+    }
+}
+
+/// A StatefulSet of one pod that has the volume of its name.
+fn user_of(volume: &str) -> Value {
+    let labels = json!({"app": volume});
+    json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": volume, "namespace": "default"},
+        "spec": {"replicas": 1, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels},
+            "spec": {"containers": [{"name": "main", "image": "store"}],
+                "volumes": [{"name": "data", "persistentVolumeClaim": {"claimName": volume}}]}}}})
+}

@@ -1,0 +1,379 @@
+//! The scenarios: how a cluster is prepared, what people do, and what must come of it.
+
+use std::future::Future;
+use std::pin::{Pin, pin};
+use std::time::Duration;
+
+use jiff::{SignedDuration, Timestamp};
+use maint_core::api::record::Maintenance;
+use maint_core::config::{Mode, Settings};
+use maint_engine::request::Field;
+use serde_json::{Value, json};
+
+use super::kured::record_key;
+use super::{End, Person, Plan, RECORD, Setup, Simulation, SimulationResult, TARGET, Transport, defaults, inject};
+use crate::apiserver::http::Inner;
+use crate::apiserver::object;
+use crate::apiserver::object::At as _;
+use crate::apiserver::proxy::Cell;
+use crate::clock::sleep;
+
+pub(crate) type Script = for<'a> fn(&'a Simulation) -> Pin<Box<dyn Future<Output = ()> + 'a>>;
+
+/// A scenario.
+pub struct Scenario {
+    /// Its name.
+    pub name: &'static str,
+    /// Changes the cluster before the night begins.
+    pub prepare: fn(&mut Inner, Timestamp),
+    /// The nodes that the replicas' pods begin on; none where they run outside the cluster.
+    pub seats: Option<[&'static str; 2]>,
+    /// Changes the settings.
+    pub configure: fn(&mut Settings),
+    /// What people and the outside do.
+    pub(crate) script: Script,
+    /// Phase and outcome at the end.
+    pub ends: (&'static str, &'static str),
+    /// How often the target boots.
+    pub boots: usize,
+    /// Whether pods are evicted.
+    pub evicts: bool,
+    /// Whether the target is cordoned at the end.
+    pub cordoned: bool,
+    /// Phases that the record goes through, in order.
+    pub phases: &'static [&'static str],
+}
+
+impl Scenario {
+    /// Plays until the run is at rest.
+    pub async fn run_script(&self, sim: &Simulation) {
+        (self.script)(sim).await;
+        while !sim.is_at_rest() {
+            sleep(Duration::from_millis(250)).await;
+        }
+    }
+
+    /// The scenario of a name.
+    #[must_use]
+    pub fn named(name: &str) -> Option<&'static Self> {
+        SCENARIOS.iter().chain(UNATTENDED).chain(super::DRAINS).find(|scenario| scenario.name == name)
+    }
+}
+
+/// Runs a scenario. Needs a single-threaded runtime with paused time.
+pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) -> SimulationResult {
+    let mut setup = Setup::new(plan, defaults::settings(scenario), |inner, now| {
+        defaults::healthy(inner, plan.seed, now);
+        (scenario.prepare)(inner, now);
+    });
+    setup.seats = scenario.seats;
+    if plan.events.is_empty() {
+        setup.timing.notice = SignedDuration::ZERO;
+    }
+    let sim = Simulation::new(transport, setup, plan);
+    let script = async {
+        futures_util::future::select(pin!(inject::run(&sim)), pin!(scenario.run_script(&sim))).await;
+    };
+    sim.run(script, |history| End::of(&sim, history)).await
+}
+
+impl Simulation {
+    /// The record; none if it is gone.
+    #[must_use]
+    pub fn record(&self) -> Option<Maintenance> {
+        let found = self.object(&record_key(RECORD))?;
+        serde_json::from_value(Value::clone(&found)).ok()
+    }
+
+    /// The phase of the record; Pending without a status, empty without a record.
+    #[must_use]
+    pub fn phase(&self) -> String {
+        let found = self.object(&record_key(RECORD));
+        found.map_or_else(String::new, |record| match object::text(&record, "/status/phase") {
+            "" => "Pending".to_owned(),
+            phase => phase.to_owned(),
+        })
+    }
+
+    fn is_over(&self) -> bool {
+        matches!(self.phase().as_str(), "Succeeded" | "Failed" | "Cancelled")
+    }
+
+    /// Waits until something is so, or the run is over. It looks often, so that what follows comes at the same point
+    /// of a run.
+    pub async fn until(&self, mut holds: impl FnMut(&Self) -> bool) {
+        while !holds(self) && !self.is_over() {
+            sleep(Duration::from_millis(250)).await;
+        }
+    }
+
+    /// Waits for one of some phases.
+    pub async fn until_phase(&self, phases: &[&str]) {
+        self.until(|sim| phases.contains(&sim.phase().as_str())).await;
+    }
+
+    /// The run is over, told, and let go of.
+    #[must_use]
+    pub fn is_at_rest(&self) -> bool {
+        let Some(record) = self.object(&record_key(RECORD)) else { return false };
+        let list = |pointer: &str| record.at(pointer).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
+        let outbox = list("/status/outbox");
+        let told = !outbox.is_empty() && outbox.iter().all(|entry| entry.at("/deliveredTo/0").is_some());
+        told && list("/metadata/finalizers").is_empty() && self.is_over()
+    }
+}
+
+/// The phases of a run that goes well.
+const ALL: &[&str] =
+    &["Pending", "Cordoning", "Draining", "Acting", "Returning", "Verifying", "Uncordoning", "Settling", "Succeeded"];
+
+pub(crate) const WELL: Scenario = Scenario {
+    name: "",
+    prepare: |_, _| {},
+    seats: None,
+    configure: |_| {},
+    script: |_| Box::pin(async {}),
+    ends: ("Succeeded", "Proven"),
+    boots: 1,
+    evicts: true,
+    cordoned: false,
+    phases: ALL,
+};
+
+/// All scenarios.
+pub const SCENARIOS: &[Scenario] = &[
+    Scenario {
+        name: "cordon-only",
+        script: |sim| Box::pin(cordon_only(sim)),
+        boots: 0,
+        evicts: false,
+        phases: &["Pending", "Cordoning", "Acting", "Returning", "Verifying", "Uncordoning", "Settling", "Succeeded"],
+        ..WELL
+    },
+    Scenario { name: "drain", script: |sim| Box::pin(drain(sim)), ..WELL },
+    // The first replica leads, and its own pod is on the target.
+    Scenario { name: "leader-on-target", seats: Some([TARGET, "n2"]), script: |sim| Box::pin(drain(sim)), ..WELL },
+    // Nobody else could lead, and that is allowed: the pod goes last, and the run goes on where it runs again.
+    Scenario {
+        name: "alone-on-target",
+        seats: Some([TARGET, TARGET]),
+        configure: |settings| settings.run.allow_self = true,
+        script: |sim| Box::pin(drain(sim)),
+        ..WELL
+    },
+    Scenario { name: "command", script: |sim| Box::pin(command(sim)), ..WELL },
+    Scenario {
+        name: "back-out",
+        prepare: stubborn,
+        script: |sim| Box::pin(drain(sim)),
+        ends: ("Failed", "DrainDeadline"),
+        boots: 0,
+        phases: &["Pending", "Cordoning", "Draining", "BackingOut", "Failed"],
+        ..WELL
+    },
+    Scenario {
+        name: "held",
+        script: |sim| Box::pin(held(sim)),
+        phases: &[
+            "Pending",
+            "Cordoning",
+            "Draining",
+            "Acting",
+            "Returning",
+            "Verifying",
+            "Held",
+            "Verifying",
+            "Uncordoning",
+            "Settling",
+            "Succeeded",
+        ],
+        ..WELL
+    },
+    Scenario {
+        name: "cancelled",
+        prepare: stubborn,
+        script: |sim| Box::pin(cancelled(sim)),
+        ends: ("Cancelled", "Cancelled"),
+        boots: 0,
+        phases: &["Pending", "Cordoning", "Draining", "BackingOut", "Cancelled"],
+        ..WELL
+    },
+    Scenario { name: "halted", prepare: stubborn, script: |sim| Box::pin(halted(sim)), ..WELL },
+    Scenario {
+        name: "on-hold",
+        prepare: stubborn,
+        script: |sim| Box::pin(on_hold(sim)),
+        ends: ("Cancelled", "NodeOnHold"),
+        boots: 0,
+        cordoned: true,
+        phases: &["Pending", "Cordoning", "Draining", "BackingOut", "Cancelled"],
+        ..WELL
+    },
+    Scenario {
+        name: "hold-after-commit",
+        script: |sim| Box::pin(hold_after_commit(sim)),
+        phases: &[
+            "Pending",
+            "Cordoning",
+            "Draining",
+            "Acting",
+            "Returning",
+            "Verifying",
+            "Held",
+            "Verifying",
+            "Uncordoning",
+            "Settling",
+            "Succeeded",
+        ],
+        ..WELL
+    },
+];
+
+/// Unattended nights. Their end hangs on the hour, so that no chance may delay them.
+pub const UNATTENDED: &[Scenario] = &[
+    Scenario {
+        name: "window-opens",
+        configure: |settings| window(settings, "02:03", "06:00"),
+        script: |sim| Box::pin(wish(sim)),
+        ..WELL
+    },
+    Scenario {
+        name: "window-closes",
+        prepare: stubborn,
+        configure: |settings| {
+            window(settings, "01:30", "02:02");
+            settings.expected_duration_seconds = 60;
+            settings.run.drain_timeout_seconds = 600;
+        },
+        script: |sim| Box::pin(wish(sim)),
+        ends: ("Failed", "WindowClosed"),
+        boots: 0,
+        phases: &["Pending", "Cordoning", "Draining", "BackingOut", "Failed"],
+        ..WELL
+    },
+];
+
+/// Mode auto and a window of Mondays, as the day of every night is.
+pub(crate) fn window(settings: &mut Settings, start: &str, end: &str) {
+    let text = format!(
+        "windows = [{{ name = \"night\", days = [\"mon\"], start = \"{start}\", end = \"{end}\", zone = \"UTC\" }}]"
+    );
+    settings.mode = Mode::Auto;
+    // A window that cannot be read is none, and the scenario does not end as it must.
+    settings.windows = Settings::parse(&text, "scenario").map(|parsed| parsed.windows).unwrap_or_default();
+}
+
+async fn wish(sim: &Simulation) {
+    Person::new(sim, "wish").wishes("reboot", "pod").await;
+}
+
+/// A pod on the target whose budget lets nothing go: its operator would lift it, and does not.
+pub(crate) fn stubborn(inner: &mut Inner, now: Timestamp) {
+    let labels = json!({"app": "stubborn", "cnpg.io/cluster": "stubborn"});
+    inner.store.seed(
+        json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "stubborn", "namespace": "default"},
+            "spec": {"replicas": 1, "selector": {"matchLabels": labels}, "template": {"metadata": {"labels": labels},
+                "spec": {"nodeSelector": {"kubernetes.io/hostname": TARGET},
+                    "containers": [{"name": "main", "image": "i"}]}}}}),
+        now,
+    );
+    inner.store.seed(
+        json!({"apiVersion": "policy/v1", "kind": "PodDisruptionBudget",
+            "metadata": {"name": "stubborn", "namespace": "default"},
+            "spec": {"maxUnavailable": 0, "selector": {"matchLabels": labels}}}),
+        now,
+    );
+}
+
+/// The budget of the stubborn pod lets it go.
+pub(crate) fn relent(sim: &Simulation) {
+    sim.with(|_, inner, _| {
+        let key = crate::apiserver::ObjectKey::new("policy", "poddisruptionbudgets", "default", "stubborn");
+        inner.store.edit(&key, |budget| {
+            budget["spec"]["maxUnavailable"] = json!(1);
+            budget["metadata"]["generation"] = json!(2);
+        });
+    });
+}
+
+/// Whether of all pods that must go only the stubborn one is left on the target.
+fn only_the_stubborn_is_left(sim: &Simulation) -> bool {
+    let inner = sim.cluster.lock();
+    let movable = inner.store.all("", "pods").filter(|pod| {
+        object::text(pod, "/spec/nodeName") == TARGET
+            && object::text(pod, "/metadata/ownerReferences/0/kind") != "DaemonSet"
+            && object::namespace(pod) != crate::cluster::ACTION_NAMESPACE
+    });
+    movable.map(|pod| object::name(pod).to_owned()).eq(["stubborn-0".to_owned()])
+}
+
+/// Whether the record says that a person shall act.
+fn told_to_go(sim: &Simulation) -> bool {
+    sim.object(&record_key(RECORD)).is_some_and(|record| record.at("/status/committedAt").is_some())
+}
+
+async fn cordon_only(sim: &Simulation) {
+    let person = Person::new(sim, "person");
+    person.asks("service-restart", "external", false).await;
+    sim.until(told_to_go).await;
+    sleep(Duration::from_secs(5)).await;
+    person.says(Field::ActionDone).await;
+}
+
+async fn drain(sim: &Simulation) {
+    Person::new(sim, "person").asks("reboot", "pod", false).await;
+}
+
+async fn command(sim: &Simulation) {
+    let program = Person::new(sim, "program");
+    program.asks("reboot", "external", true).await;
+    if program.claims().await {
+        program.reboots();
+        sleep(Duration::from_secs(30)).await;
+        program.says(Field::ActionDone).await;
+    }
+}
+
+async fn held(sim: &Simulation) {
+    let pair = (1, TARGET.to_owned());
+    drain(sim).await;
+    sim.until_phase(&["Returning"]).await;
+    sim.with(|_, inner, _| inner.cells.insert(pair.clone(), Cell::CutLiveKept));
+    sim.until_phase(&["Held"]).await;
+    sleep(Duration::from_secs(15)).await;
+    sim.with(|_, inner, _| inner.cells.remove(&pair));
+}
+
+async fn cancelled(sim: &Simulation) {
+    drain(sim).await;
+    sim.until(only_the_stubborn_is_left).await;
+    Person::new(sim, "person").says(Field::Cancel).await;
+}
+
+async fn halted(sim: &Simulation) {
+    let person = Person::new(sim, "person");
+    drain(sim).await;
+    sim.until(only_the_stubborn_is_left).await;
+    person.halts(true).await;
+    // Longer than the drain's deadline: it waits too.
+    sleep(Duration::from_secs(120)).await;
+    relent(sim);
+    sleep(Duration::from_secs(15)).await;
+    person.halts(false).await;
+}
+
+async fn on_hold(sim: &Simulation) {
+    drain(sim).await;
+    sim.until(only_the_stubborn_is_left).await;
+    Person::new(sim, "person").holds(true).await;
+}
+
+async fn hold_after_commit(sim: &Simulation) {
+    let person = Person::new(sim, "person");
+    drain(sim).await;
+    sim.until_phase(&["Returning"]).await;
+    person.holds(true).await;
+    sim.until_phase(&["Held"]).await;
+    sleep(Duration::from_secs(15)).await;
+    person.holds(false).await;
+}
