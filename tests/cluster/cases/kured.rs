@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use maint_sim::doubles::kured::answer::Answer;
-use maint_sim::doubles::kured::calls::USER_AGENT;
-use maint_sim::doubles::kured::objects::Form;
+use maint_sim::fakes::kured::answer::Answer;
+use maint_sim::fakes::kured::calls::USER_AGENT;
+use maint_sim::fakes::kured::objects::Form;
 
 use super::{Case, case};
 use crate::harness::Cluster;

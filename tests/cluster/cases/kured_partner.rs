@@ -41,8 +41,8 @@ pub const AUTO: &str = "mode = \"auto\"\nexpected_duration_seconds = 60\nmax_nod
 pub async fn apply_kured(cluster: &Cluster, changes: &[(&str, &str)]) -> Result<()> {
     let folder = cluster.folder().join("kured-overlay");
     fs::create_dir_all(&folder)?;
-    let raw = maint_sim::doubles::kured::objects::daemonset(
-        maint_sim::doubles::kured::objects::Form::Manifest,
+    let raw = maint_sim::fakes::kured::objects::daemonset(
+        maint_sim::fakes::kured::objects::Form::Manifest,
         kured::NAMESPACE,
         "1.23.0",
         &[],

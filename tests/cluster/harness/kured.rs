@@ -11,7 +11,7 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use anyhow::{Context as _, Result};
-use maint_sim::doubles::kured::objects::{Form, NAME, access, daemonset};
+use maint_sim::fakes::kured::objects::{Form, NAME, access, daemonset};
 use serde_json::{Value, json};
 use tokio::net::TcpStream;
 use tokio::task::AbortHandle;

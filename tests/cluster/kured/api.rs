@@ -8,7 +8,7 @@ use http::{Request, header};
 use http_body_util::BodyExt as _;
 use kube::client::Body;
 use kube::config::{KubeConfigOptions, Kubeconfig};
-use maint_sim::doubles::kured::calls::{Call, Reply, USER_AGENT};
+use maint_sim::fakes::kured::calls::{Call, Reply, USER_AGENT};
 use serde_json::json;
 
 /// client-go pings a connection that is silent for 30 s and gives it up 15 s later.

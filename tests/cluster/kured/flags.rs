@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result, bail};
 use clap::Parser as _;
-use maint_sim::doubles::kured::settings::{AlertFilter, Range, Settings, Version};
-use maint_sim::doubles::kured::window::Window;
+use maint_sim::fakes::kured::settings::{AlertFilter, Range, Settings, Version};
+use maint_sim::fakes::kured::window::Window;
 use regex::Regex;
 
 /// As they are written; names and defaults are those of 1.23.0.

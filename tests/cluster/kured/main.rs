@@ -1,6 +1,6 @@
 //! The fake kured as a program for a real API server, one process per node.
 //!
-//! What it does is decided by the reducer of the simulated cluster (`maint_sim::doubles::kured`); here are its
+//! What it does is decided by the reducer of the simulated cluster (`maint_sim::fakes::kured`); here are its
 //! connections, clock, sentinel and reboot command, and the flags and environment of the real one. It logs to stderr
 //! and may be killed at any time.
 
@@ -17,9 +17,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use jiff::Timestamp;
-use maint_sim::doubles::kured::answer::Answer;
-use maint_sim::doubles::kured::log::{self, Level};
-use maint_sim::doubles::kured::{Effect, Event, Fractions, Kured};
+use maint_sim::fakes::kured::answer::Answer;
+use maint_sim::fakes::kured::log::{self, Level};
+use maint_sim::fakes::kured::{Effect, Event, Fractions, Kured};
 use maint_sim::random::Random;
 use tokio::sync::Mutex;
 use tokio::task::JoinSet;

@@ -12,7 +12,7 @@ use hyper::body::Bytes;
 use hyper::client::conn::http1::{Builder, SendRequest};
 use hyper_util::rt::TokioIo;
 use jiff::Timestamp;
-use maint_sim::doubles::kured::answer::{Answer, Next, next};
+use maint_sim::fakes::kured::answer::{Answer, Next, next};
 use tokio::net::TcpStream;
 
 /// Go's limit of a dial.
