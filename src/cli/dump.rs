@@ -192,6 +192,11 @@ impl Fill for Reader<'_> {
         let value = wanted.into_iter().map(|object| item::<S>(&spec, object)).collect();
         Observation::Known { value, at }
     }
+
+    fn list_optional<S: Source>(&mut self, row: &SourceSpec) -> Listed<S> {
+        let objects = &self.dump.objects;
+        if matches!(objects.said(&objects.row_of(row)), Said::Nothing) { Observation::NotAsked } else { self.list(row) }
+    }
 }
 
 /// Seconds before the newest renewal within which a kubelet's Lease proves that its node is there: four renewals.

@@ -132,8 +132,6 @@ fn of_reason(reason: Reason) -> String {
     } else {
         gates.join(", ")
     };
-    match runbooks::of(reason) {
-        Some(runbook) => format!("{runbook}\nGiven by: {given_by}\n"),
-        None => format!("{reason}\n\nGiven by: {given_by}\nNo runbook is compiled into this build.\n"),
-    }
+    let runbook = runbooks::of(reason);
+    format!("{runbook}\nGiven by: {given_by}\n")
 }

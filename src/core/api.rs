@@ -2,6 +2,7 @@
 //!
 //! Renaming anything here is a breaking change for configuration files, dashboards and scripts.
 
+mod catalog;
 mod crds;
 mod custom;
 mod finding;
@@ -11,24 +12,25 @@ pub mod names;
 mod outlook;
 mod owner;
 mod phase;
-mod reason;
 pub mod record;
 mod source;
 mod time;
 mod verdict;
 
+pub(crate) use catalog::gate_table;
+pub use catalog::{GateId, Reason};
 pub use crds::crds;
 pub use custom::{CustomId, Word};
 pub use finding::{Evidence, Finding, Status};
 pub use gate::names;
-pub use gate::{GateId, Moment, Policy, Strategy, Trigger, UnknownName};
+pub use gate::{Moment, Policy, Strategy, Trigger, UnknownName};
 pub use lenient::Lenient;
 pub use outlook::{Heals, Outlook};
 pub use owner::{Asked, Document, Halt, Hold, Owner, Proven, QuestionSource, UnreadableDocument, is_over};
 pub use phase::{Action, MessageKind, Outcome, Phase};
-pub use reason::Reason;
 pub use record::{Acceptance, CheckRecord, ReportKind};
 pub use source::SourceId;
+pub(crate) use source::source_table;
 pub use time::Time;
 pub(crate) use time::after;
 pub use verdict::Verdict;

@@ -1,13 +1,12 @@
 //! The gates: named preconditions, each a pure function from facts to one finding.
 //!
 //! One file per gate; [`GATES`] is the only registry, and its order is the order of every output. All gates of a
-//! moment are always evaluated, so that a person sees everything at once. A new gate is its file, its runbooks and
-//! one line here.
+//! moment are always evaluated, so that a person sees everything at once. To add a gate, write its
+//! module, declare it here, and add its row and its reasons to `api/catalog.rs`.
 
 mod alerts;
 mod attachments;
 mod backups;
-pub(crate) mod clocks;
 mod control;
 mod control_plane;
 mod coredns_hpa;
@@ -16,31 +15,16 @@ mod coredns_spread;
 pub mod custom;
 mod databases;
 mod disruption_budgets;
-mod dns;
-mod draft;
-mod drain;
-mod each;
-mod etcd;
 mod exclusive;
-mod flight;
-pub mod follow_up;
 mod gitops;
 mod kubelet_reachability;
 mod kured;
-mod listing;
-mod longhorn_settings;
 mod longhorn_system;
 mod longhorn_volumes;
-#[cfg(test)]
-mod mutation;
 mod network_agent;
-pub(crate) mod nodes;
 mod nodes_ready;
-#[cfg(test)]
-mod properties;
-pub(crate) mod reading;
 mod static_pods;
-mod storage;
+mod support;
 mod target;
 #[cfg(test)]
 pub(crate) mod testing;
@@ -54,19 +38,21 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 
 use crate::api::record::WorkloadRecord;
-use crate::api::{Action, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Trigger};
+use crate::api::{Action, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy, Trigger, gate_table};
 use crate::config::{Scope, Settings};
 use crate::facts::Facts;
 
 pub(crate) use control_plane::predicts_api_outage;
-pub(crate) use dns::READS as DNS_READS;
-pub(crate) use dns::sight::DnsSight;
-pub use draft::{Draft, Read};
-pub(crate) use drain::acts_on_nodes;
-pub use each::Survey;
-pub(crate) use each::renamed;
 pub(crate) use longhorn_volumes::replenishment_ends;
 pub(crate) use static_pods::ready_static_pods;
+pub(crate) use support::dns::READS as DNS_READS;
+pub(crate) use support::dns::sight::DnsSight;
+pub use support::draft::{Draft, Read};
+pub(crate) use support::drain::acts_on_nodes;
+pub use support::each::Survey;
+pub(crate) use support::each::renamed;
+pub use support::follow_up;
+pub(crate) use support::{clocks, nodes, reading};
 pub use workloads::daemon_sets_of;
 pub(crate) use workloads::recovery;
 
@@ -86,35 +72,42 @@ pub struct GateSpec {
     pub doc: &'static str,
     /// The check.
     pub check: fn(&GateInput<'_>) -> Finding,
+    options: Options,
 }
 
-/// All gates, in the order of every output.
-pub const GATES: &[GateSpec] = &[
-    control::GATE,
-    window::GATE,
-    exclusive::GATE,
-    target::GATE,
-    nodes_ready::GATE,
-    kured::GATE,
-    coredns_replicas::GATE,
-    coredns_spread::GATE,
-    coredns_hpa::GATE,
-    longhorn_volumes::GATE,
-    longhorn_system::GATE,
-    attachments::GATE,
-    disruption_budgets::GATE,
-    workloads::GATE,
-    databases::GATE,
-    network_agent::GATE,
-    upgrades::GATE,
-    gitops::GATE,
-    alerts::GATE,
-    backups::GATE,
-    virtual_machines::GATE,
-    static_pods::GATE,
-    control_plane::GATE,
-    kubelet_reachability::GATE,
-];
+/// Optional behavior of a gate. The defaults are correct for any gate.
+struct Options {
+    /// The moments that the configuration selects from [`GateSpec::moments`]. The default is all of them.
+    configured_moments: fn(&Settings) -> &[Moment],
+    /// The sources of [`GateSpec::reads`] that the gate does not need at a moment. The default is none.
+    unused_at: fn(Moment) -> &'static [SourceId],
+    /// How a [`Survey`] evaluates the gate for many nodes at moment `start`.
+    batch: Batch,
+}
+
+impl Options {
+    const DEFAULT: Self = Self { configured_moments: |_| Moment::ALL, unused_at: |_| &[], batch: Batch::PerNode };
+}
+
+/// A way to evaluate a gate for many nodes. Each must return the same findings as `PerNode`.
+enum Batch {
+    /// Evaluate the gate once for each node.
+    PerNode,
+    /// All ordinary workers get the same finding, except for the node name.
+    Uniform,
+    /// Like `Uniform`, but the returned nodes are evaluated individually. Extra nodes only cost time.
+    UniformExcept(for<'a> fn(&'a GateInput<'a>) -> BTreeSet<&'a str>),
+    /// The gate's own implementation. `None` falls back to `PerNode`.
+    Custom(for<'a> fn(&'a GateInput<'a>, &'a [GateInput<'a>]) -> Option<Vec<Finding>>),
+}
+
+macro_rules! declare_gates {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal, $module:ident;)*) => {
+        /// All gates, in the order of every output.
+        pub const GATES: &[GateSpec] = &[$($module::GATE,)*];
+    };
+}
+gate_table!(declare_gates);
 
 /// The target of gates that ask about no node in particular. No Node can have this name.
 pub(crate) const NO_NODE: &str = "no node";
@@ -204,25 +197,12 @@ impl GateSpec {
     /// configured at those of the configuration.
     #[must_use]
     pub fn asks_at(&self, moment: Moment, settings: &Settings) -> bool {
-        let configured = match self.id {
-            GateId::Gitops => settings.gitops.moments.contains(&moment),
-            GateId::Alerts => settings.alerts.moments.contains(&moment),
-            _ => true,
-        };
-        configured && self.moments.contains(&moment)
+        self.moments.contains(&moment) && (self.options.configured_moments)(settings).contains(&moment)
     }
 
     /// What it reads at a moment: what serves one moment only is not read at the others.
     pub fn reads_at(&self, moment: Moment) -> impl Iterator<Item = SourceId> {
-        let needless = match self.id {
-            // Only a run with workloads to recover reads anything then; see `recovery::READS`.
-            GateId::Workloads if moment == Moment::Settle => self.reads,
-            GateId::StaticPods if moment == Moment::Verify => &[SourceId::StaticPods],
-            GateId::StaticPods => &[SourceId::TargetPods],
-            GateId::Workloads if moment != Moment::Start => workloads::AT_START_ONLY,
-            GateId::Attachments if moment != Moment::Handover => attachments::AT_HANDOVER_ONLY,
-            _ => &[],
-        };
+        let needless = (self.options.unused_at)(moment);
         self.reads.iter().copied().filter(move |source| !needless.contains(source))
     }
 

@@ -11,16 +11,16 @@ mod expected;
 mod list;
 mod reader;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
+use std::task::Poll;
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::facts::log_pod::{LogPod, Logs};
-use maint_core::facts::{
-    EndpointSlice, Facts, KuredPod, Listed, MirrorPod, Observation, PersistentVolume, Pod, Source, SourceSpec, Webhooks,
-};
+use maint_core::facts::{Facts, KuredPod, ListVisitor, Listed, LiveRead, Observation, Pod, Source, SourceSpec};
 use maint_core::gates::follow_up;
 use maint_core::matrix::{Matrix, Probe};
 use maint_core::{kured, network};
@@ -79,39 +79,18 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
 
     /// Reads the listed sources into the facts; all others are left as they are.
     async fn lists(&self, sources: &BTreeSet<SourceId>, about: About<'_>, facts: &mut Facts) {
-        let lists = Lists { observer: self, sources, about, permits: Semaphore::new(CONCURRENT_SOURCES) };
-        // Boxed, since the future of so many lists at once is large.
-        Box::pin(lists.fill(facts)).await;
+        let permits = Semaphore::new(CONCURRENT_SOURCES);
+        let mut lists = Lists { observer: self, sources, about, permits: &permits, reads: Vec::new() };
+        facts.visit_lists(&mut lists);
+        join_in_order(lists.reads).await;
     }
 
     /// Reads the lists of which other facts tell how much is needed.
     async fn follow_up(&self, sources: &BTreeSet<SourceId>, facts: &mut Facts) {
-        (
-            facts.persistent_volumes,
-            facts.webhook_endpoints,
-            facts.other_pods,
-            facts.database_pods,
-            facts.static_pods,
-            facts.control_plane_pods,
-            facts.workload_pods,
-        ) = tokio::join!(
-            biased;
-            self.as_needed(&PersistentVolume::SPEC, sources, facts),
-            self.as_needed(&EndpointSlice::OF_WEBHOOKS, sources, facts),
-            self.as_needed(&Pod::OTHERS, sources, facts),
-            self.as_needed(&Pod::DATABASES, sources, facts),
-            self.as_needed(&MirrorPod::SPEC, sources, facts),
-            self.as_needed(&MirrorPod::CONTROL_PLANE, sources, facts),
-            self.as_needed(&Pod::WORKLOADS, sources, facts),
-        );
-    }
-
-    async fn as_needed<T: Source>(&self, spec: &SourceSpec, sources: &BTreeSet<SourceId>, facts: &Facts) -> Listed<T> {
-        let selected = sources.contains(&spec.id).then(|| follow_up::selections(spec.id, facts, &self.settings));
-        match selected.filter(|selected| !selected.is_empty()) {
-            Some(selected) => list::read_selected(&self.reader, &self.clock, spec, &selected).await,
-            None => Observation::NotAsked,
-        }
+        let selected = sources.iter().map(|id| (*id, follow_up::selections(*id, facts, &self.settings))).collect();
+        let mut lists = FollowUps { reader: &self.reader, clock: &self.clock, selected, reads: Vec::new() };
+        facts.visit_lists(&mut lists);
+        join_in_order(lists.reads).await;
     }
 
     /// Asks the expected API servers, and sweeps the matrix if it is wanted.
@@ -268,74 +247,51 @@ struct Lists<'a, R, S, F> {
     observer: &'a Observer<R, S, F>,
     sources: &'a BTreeSet<SourceId>,
     about: About<'a>,
-    permits: Semaphore,
+    permits: &'a Semaphore,
+    reads: Vec<BoxFuture<'a, ()>>,
 }
 
-impl<R: Reader, S: Servers, F: Fetch> Lists<'_, R, S, F> {
-    async fn fill(&self, facts: &mut Facts) {
-        tokio::join!(
-            biased;
-            self.list(&mut facts.nodes),
-            self.list(&mut facts.leases),
-            self.list(&mut facts.daemon_sets),
-            self.list(&mut facts.services),
-            self.list(&mut facts.endpoint_slices),
-            self.list(&mut facts.dns_pods),
-            self.list_row(&mut facts.target_pods, &Pod::ON_TARGET),
-            self.list_row(&mut facts.action_pods, &Pod::ACTIONS),
-            self.list(&mut facts.canary_pods),
-            self.list_row(&mut facts.unscheduled_pods, &Pod::UNSCHEDULED),
-            self.list_row(&mut facts.own_pods, &Pod::OWN),
-            self.list(&mut facts.deployments),
-            self.list(&mut facts.stateful_sets),
-            self.list(&mut facts.replica_sets),
-            self.list(&mut facts.horizontal_pod_autoscalers),
-            self.list(&mut facts.pod_disruption_budgets),
-            self.list(&mut facts.longhorn_volumes),
-            self.list(&mut facts.longhorn_replicas),
-            self.list(&mut facts.longhorn_engines),
-            self.list(&mut facts.longhorn_settings),
-            self.list(&mut facts.longhorn_nodes),
-            self.list(&mut facts.longhorn_instance_managers),
-            self.list(&mut facts.longhorn_attachments),
-            self.list(&mut facts.cnpg_clusters),
-            self.list(&mut facts.validating_webhooks),
-            self.list_row(&mut facts.mutating_webhooks, &Webhooks::MUTATING),
-            self.list(&mut facts.cilium_nodes),
-            self.list(&mut facts.upgrade_plans),
-            self.list(&mut facts.jobs),
-            self.list(&mut facts.flux_kustomizations),
-            self.list(&mut facts.flux_helm_releases),
-            self.list(&mut facts.velero_backups),
-            self.list(&mut facts.velero_restores),
-            self.list(&mut facts.longhorn_backups),
-            self.list(&mut facts.longhorn_system_backups),
-            self.list(&mut facts.longhorn_system_restores),
-            self.list(&mut facts.cnpg_backups),
-            self.list(&mut facts.virtual_machine_instances),
-            self.list(&mut facts.virtual_machine_migrations),
-            self.list(&mut facts.kubevirts),
-            self.list(&mut facts.volume_attachments),
-            self.list(&mut facts.config_maps),
-            self.list(&mut facts.maintenances),
-            self.list(&mut facts.maintenance_reports),
-        );
-    }
-
-    async fn list<T: Source + Send>(&self, into: &mut Listed<T>) {
-        self.list_row(into, &T::SPEC).await;
-    }
-
-    async fn list_row<T: Source + Send>(&self, into: &mut Listed<T>, spec: &SourceSpec) {
-        if !self.sources.contains(&spec.id) {
+impl<'a, R: Reader, S: Servers, F: Fetch> ListVisitor<'a> for Lists<'a, R, S, F> {
+    fn visit<T: Source>(&mut self, spec: &'static SourceSpec, live: LiveRead, into: &'a mut Listed<T>) {
+        if live != LiveRead::Direct || !self.sources.contains(&spec.id) {
             return;
         }
-        // The semaphore is never closed; without a permit the source is read all the same.
-        let _permit = self.permits.acquire().await.ok();
-        let observer = self.observer;
-        let row = list::Row { spec, about: self.about };
-        *into = list::read(&observer.reader, &observer.clock, &observer.settings, row).await;
+        let Self { observer, about, permits, .. } = *self;
+        self.reads.push(Box::pin(async move {
+            // The semaphore is never closed; without a permit the source is read all the same.
+            let _permit = permits.acquire().await.ok();
+            *into = list::read(&observer.reader, &observer.clock, &observer.settings, list::Row { spec, about }).await;
+        }));
     }
+}
+
+/// Collects the reads of the follow-up sources.
+struct FollowUps<'a, R> {
+    reader: &'a R,
+    clock: &'a Clock,
+    /// The namespaces and label selectors to list for each source.
+    selected: BTreeMap<SourceId, Vec<(String, String)>>,
+    reads: Vec<BoxFuture<'a, ()>>,
+}
+
+impl<'a, R: Reader> ListVisitor<'a> for FollowUps<'a, R> {
+    fn visit<T: Source>(&mut self, spec: &'static SourceSpec, live: LiveRead, into: &'a mut Listed<T>) {
+        let Self { reader, clock, .. } = *self;
+        let selected = self.selected.remove(&spec.id).unwrap_or_default();
+        if live == LiveRead::FollowUp && !selected.is_empty() {
+            self.reads.push(Box::pin(async move { *into = list::read_selected(reader, clock, spec, &selected).await }));
+        }
+    }
+}
+
+/// Runs the reads concurrently and always polls them in the same order, so that the order of requests is
+/// deterministic. `join_all` does not guarantee this for long lists.
+async fn join_in_order(mut reads: Vec<BoxFuture<'_, ()>>) {
+    std::future::poll_fn(|context| {
+        reads.retain_mut(|read| read.as_mut().poll(context).is_pending());
+        if reads.is_empty() { Poll::Ready(()) } else { Poll::Pending }
+    })
+    .await;
 }
 
 #[cfg(test)]

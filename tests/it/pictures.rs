@@ -4,7 +4,7 @@ mod cluster;
 mod fuzz;
 mod mutations;
 mod observe;
-#[path = "../../src/core/gates/mutation/paths.rs"]
+#[path = "../../src/core/gates/testing/mutation/paths.rs"]
 mod paths;
 mod picture;
 

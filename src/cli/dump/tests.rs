@@ -436,3 +436,17 @@ fn the_pods_of_daemon_sets_are_those_that_they_select() {
         assert!(got.starts_with(wanted), "{row}: {got}");
     }
 }
+
+#[test]
+fn an_optional_source_is_not_asked_only_if_the_dump_omits_its_kind() {
+    let optional = |name: &str, text: String| {
+        let (dump, _) = read(&[(name, text)], false).expect("a dump");
+        let mut reader = Reader { dump: &dump, settings: &Settings::default(), at: AT.parse().expect("a time") };
+        reader.list_optional::<Volume>(&Volume::SPEC)
+    };
+    assert_eq!(optional("nodes.json", list(&[node("n1", "1")])), Observation::NotAsked);
+    assert_eq!(optional("crds.json", crds(&[("longhorn.io", "Volume")])), Observation::NotAsked);
+    assert_eq!(optional("crds.json", crds(&[("example.com", "Other")])), Observation::NotAsked);
+    assert_eq!(optional("volumes.json", list(&[volume("v1", "longhorn-system")])).good().count(), 1);
+    assert!(matches!(optional("volumes.json", forbidden("volumes", "longhorn.io")), Observation::Failed { .. }));
+}

@@ -31,7 +31,7 @@ impl UnknownName {
 /// for names that are not known beforehand, whose type has `parse` and `as_str`; `ALL` does not have those.
 #[macro_export]
 macro_rules! names {
-    ($(#[$meta:meta])* $type:ident, $kind:literal, { $($(#[$doc:meta])* $variant:ident = $name:literal,)* }
+    ($(#[$meta:meta])* $type:ident, $kind:literal, { $($(#[$doc:meta])* $variant:ident = $name:expr,)* }
         $(else $(#[$open_doc:meta])* $open:ident($inner:ty))?) => {
         $(#[$meta])*
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash)]
@@ -95,63 +95,6 @@ macro_rules! names {
 pub use names;
 
 names! {
-    /// The id of a gate: kebab-case, in configuration, JSON and metrics.
-    GateId, "gate", {
-        /// Not halted, node not on hold, mode allows, no running or red post-check.
-        Control = "control",
-        /// An unattended run starts inside a window with room left.
-        Window = "window",
-        /// Fewer unavailable nodes than the limit; nobody else holds kured's lock.
-        Exclusive = "exclusive",
-        /// The node itself.
-        Target = "target",
-        /// The other nodes.
-        NodesReady = "nodes-ready",
-        /// kured will come, and only when told.
-        Kured = "kured",
-        /// Enough ready DNS endpoints.
-        CorednsReplicas = "coredns-replicas",
-        /// DNS endpoints on enough nodes.
-        CorednsSpread = "coredns-spread",
-        /// The autoscaler that holds the floor really scales.
-        CorednsHpa = "coredns-hpa",
-        /// Longhorn's volumes are whole and stay reachable.
-        LonghornVolumes = "longhorn-volumes",
-        /// What Longhorn runs on is whole, and it will let the node be drained.
-        LonghornSystem = "longhorn-system",
-        /// No stale VolumeAttachment.
-        Attachments = "attachments",
-        /// No budget keeps a pod on the node for ever.
-        DisruptionBudgets = "disruption-budgets",
-        /// No pod is lost, none is left, and DaemonSets come back.
-        Workloads = "workloads",
-        /// PostgreSQL clusters of CloudNativePG are whole, and a primary on the node can move.
-        Databases = "databases",
-        /// Agents of the network plug-in are Ready.
-        NetworkAgent = "network-agent",
-        /// Nobody upgrades nodes or installs charts.
-        Upgrades = "upgrades",
-        /// What Flux applies is applied.
-        Gitops = "gitops",
-        /// No alert fires.
-        Alerts = "alerts",
-        /// No backup or restore runs on what the node holds.
-        Backups = "backups",
-        /// Virtual machines of KubeVirt on the node can move, or may stop.
-        VirtualMachines = "virtual-machines",
-        /// Static pods are Ready.
-        StaticPods = "static-pods",
-        /// API servers and etcd quorum.
-        ControlPlane = "control-plane",
-        /// Every API server reaches every kubelet.
-        KubeletReachability = "kubelet-reachability",
-    }
-    else
-    /// A gate of the configuration.
-    Custom(super::CustomId)
-}
-
-names! {
     /// When a gate is asked.
     Moment, "moment", {
         /// Before the node is touched.
@@ -201,7 +144,7 @@ names! {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
+    use crate::api::GateId;
 
     #[test]
     fn names_are_kebab_case_and_round_trip() {

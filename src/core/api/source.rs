@@ -3,133 +3,151 @@
 use super::Moment;
 use super::gate::names;
 
-names! {
-    /// One row of the source table: a kind, or one part of a kind, that gates read.
-    SourceId, "source", {
+/// Passes the sources that are Kubernetes lists to a callback macro, in the order of output and of API requests.
+///
+/// A row is `Variant = "id", field: Type, CONST, live, dump;`:
+/// - `field` is the field of `Facts`, and `Type` is its item type as a path inside `facts`.
+/// - `Type::CONST` is the `SourceSpec`.
+/// - `live` is a variant of `facts::LiveRead`, and `dump` is a variant of `facts::InDump`.
+macro_rules! source_table {
+    ($callback:ident) => { $callback! {
         /// Core Nodes.
-        Nodes = "nodes",
+        Nodes = "nodes", nodes: Node, SPEC, Direct, Required;
         /// Leases in `kube-node-lease` (the kubelets' heartbeats) and `kube-system` (is the controller manager alive?).
-        Leases = "leases",
+        Leases = "leases", leases: Lease, SPEC, Direct, Required;
         /// DaemonSets: kured and its lock annotation.
-        DaemonSets = "daemon-sets",
+        DaemonSets = "daemon-sets", daemon_sets: DaemonSet, SPEC, Direct, Required;
         /// Services in the DNS namespace.
-        Services = "services",
+        Services = "services", services: Service, SPEC, Direct, Required;
         /// EndpointSlices of the DNS namespace and of `default` (Service `kubernetes`).
-        EndpointSlices = "endpoint-slices",
+        EndpointSlices = "endpoint-slices", endpoint_slices: EndpointSlice, SPEC, Direct, Required;
         /// Pods in the DNS namespace.
-        DnsPods = "dns-pods",
+        DnsPods = "dns-pods", dns_pods: Pod, SPEC, Direct, Required;
         /// All pods of the node that is asked about; of all nodes where none is named.
-        TargetPods = "target-pods",
+        TargetPods = "target-pods", target_pods: Pod, ON_TARGET, Direct, Required;
         /// The pods that act on nodes. Only a run asks.
-        ActionPods = "action-pods",
+        ActionPods = "action-pods", action_pods: Pod, ACTIONS, Direct, Never;
         /// The pods of the canary. Only a run with a canary asks.
-        CanaryPods = "canary-pods",
+        CanaryPods = "canary-pods", canary_pods: CanaryPod, SPEC, Direct, Never;
         /// Pods of all namespaces that no node was found for: why a replacement does not come. Only a drain asks.
-        UnscheduledPods = "unscheduled-pods",
+        UnscheduledPods = "unscheduled-pods", unscheduled_pods: Pod, UNSCHEDULED, Direct, Never;
         /// maint's own pods. Only a run asks.
-        OwnPods = "own-pods",
+        OwnPods = "own-pods", own_pods: Pod, OWN, Direct, Never;
         /// The pods that run kured, on all nodes.
-        KuredPods = "kured-pods",
+        KuredPods = "kured-pods", kured_pods: KuredPod, SPEC, Dependent, Required;
         /// Deployments in the DNS namespace.
-        Deployments = "deployments",
+        Deployments = "deployments", deployments: Deployment, SPEC, Direct, Required;
         /// StatefulSets of all namespaces: a drain takes their pods one at a time. Only a run asks.
-        StatefulSets = "stateful-sets",
+        StatefulSets = "stateful-sets", stateful_sets: StatefulSet, SPEC, Direct, Required;
         /// ReplicaSets of all namespaces: how many pods a workload keeps without those of a node.
-        ReplicaSets = "replica-sets",
+        ReplicaSets = "replica-sets", replica_sets: ReplicaSet, SPEC, Direct, Required;
         /// HorizontalPodAutoscalers in the DNS namespace.
-        HorizontalPodAutoscalers = "horizontal-pod-autoscalers",
+        HorizontalPodAutoscalers = "horizontal-pod-autoscalers", horizontal_pod_autoscalers: HorizontalPodAutoscaler, SPEC, Direct, Required;
         /// PodDisruptionBudgets of all namespaces.
-        PodDisruptionBudgets = "pod-disruption-budgets",
+        PodDisruptionBudgets = "pod-disruption-budgets", pod_disruption_budgets: PodDisruptionBudget, SPEC, Direct, Required;
         /// `volumes.longhorn.io`.
-        LonghornVolumes = "longhorn-volumes",
+        LonghornVolumes = "longhorn-volumes", longhorn_volumes: longhorn::Volume, SPEC, Direct, Required;
         /// `replicas.longhorn.io`.
-        LonghornReplicas = "longhorn-replicas",
+        LonghornReplicas = "longhorn-replicas", longhorn_replicas: longhorn::Replica, SPEC, Direct, Required;
         /// `engines.longhorn.io`.
-        LonghornEngines = "longhorn-engines",
+        LonghornEngines = "longhorn-engines", longhorn_engines: longhorn::Engine, SPEC, Direct, Required;
         /// `settings.longhorn.io`.
-        LonghornSettings = "longhorn-settings",
+        LonghornSettings = "longhorn-settings", longhorn_settings: longhorn::Setting, SPEC, Direct, Required;
         /// `nodes.longhorn.io`.
-        LonghornNodes = "longhorn-nodes",
+        LonghornNodes = "longhorn-nodes", longhorn_nodes: longhorn::Node, SPEC, Direct, Required;
         /// `instancemanagers.longhorn.io`.
-        LonghornInstanceManagers = "longhorn-instance-managers",
+        LonghornInstanceManagers = "longhorn-instance-managers", longhorn_instance_managers: longhorn::InstanceManager, SPEC, Direct, Required;
         /// `volumeattachments.longhorn.io`, not those of `storage.k8s.io`.
-        LonghornAttachments = "longhorn-attachments",
+        LonghornAttachments = "longhorn-attachments", longhorn_attachments: longhorn::Attachment, SPEC, Direct, Required;
         /// `clusters.postgresql.cnpg.io`.
-        CnpgClusters = "cnpg-clusters",
+        CnpgClusters = "cnpg-clusters", cnpg_clusters: cnpg::Cluster, SPEC, Direct, Required;
         /// The pods of CloudNativePG, on all nodes. Read only where there is a cluster.
-        CnpgPods = "cnpg-pods",
+        CnpgPods = "cnpg-pods", cnpg_pods: Pod, CNPG, Dependent, Required;
         /// PersistentVolumes. Read only where a pod of the target has a claim.
-        PersistentVolumes = "persistent-volumes",
+        PersistentVolumes = "persistent-volumes", persistent_volumes: PersistentVolume, SPEC, FollowUp, Required;
         /// ValidatingWebhookConfigurations.
-        ValidatingWebhooks = "validating-webhooks",
+        ValidatingWebhooks = "validating-webhooks", validating_webhooks: Webhooks, SPEC, Direct, Required;
         /// MutatingWebhookConfigurations.
-        MutatingWebhooks = "mutating-webhooks",
+        MutatingWebhooks = "mutating-webhooks", mutating_webhooks: Webhooks, MUTATING, Direct, Required;
         /// EndpointSlices of webhooks that fail closed and may run on the target.
-        WebhookEndpoints = "webhook-endpoints",
+        WebhookEndpoints = "webhook-endpoints", webhook_endpoints: EndpointSlice, OF_WEBHOOKS, FollowUp, Required;
         /// Pods of all nodes, as far as room or an identity provider is in question.
-        OtherPods = "other-pods",
+        OtherPods = "other-pods", other_pods: Pod, OTHERS, FollowUp, Required;
         /// The pods of the databases that the settings name by label.
-        DatabasePods = "database-pods",
+        DatabasePods = "database-pods", database_pods: Pod, DATABASES, FollowUp, Required;
         /// The static pods of all nodes; in a large cluster, those of the control plane.
-        StaticPods = "static-pods",
+        StaticPods = "static-pods", static_pods: MirrorPod, SPEC, FollowUp, Required;
         /// The static pods of the control plane.
-        ControlPlanePods = "control-plane-pods",
+        ControlPlanePods = "control-plane-pods", control_plane_pods: MirrorPod, CONTROL_PLANE, FollowUp, Required;
         /// The pods of the workloads that a run affects, on all nodes.
-        WorkloadPods = "workload-pods",
+        WorkloadPods = "workload-pods", workload_pods: Pod, WORKLOADS, FollowUp, Never;
         /// The pods that network agents (Cilium, Calico, flannel ...) run in, on all nodes.
-        NetworkAgentPods = "network-agent-pods",
+        NetworkAgentPods = "network-agent-pods", network_agent_pods: Pod, NETWORK_AGENTS, Dependent, Required;
         /// `ciliumnodes.cilium.io`: pod CIDRs of Cilium's agents.
-        CiliumNodes = "cilium-nodes",
+        CiliumNodes = "cilium-nodes", cilium_nodes: CiliumNode, SPEC, Direct, Required;
         /// `plans.upgrade.cattle.io`: what system-upgrade-controller does to nodes.
-        UpgradePlans = "upgrade-plans",
+        UpgradePlans = "upgrade-plans", upgrade_plans: upgrade::Plan, SPEC, Direct, Required;
         /// Jobs of all namespaces: those that upgrade nodes and install charts.
-        Jobs = "jobs",
+        Jobs = "jobs", jobs: Job, SPEC, Direct, Required;
         /// `kustomizations.kustomize.toolkit.fluxcd.io`.
-        FluxKustomizations = "flux-kustomizations",
+        FluxKustomizations = "flux-kustomizations", flux_kustomizations: flux::Kustomization, SPEC, Direct, Required;
         /// `helmreleases.helm.toolkit.fluxcd.io`.
-        FluxHelmReleases = "flux-helm-releases",
+        FluxHelmReleases = "flux-helm-releases", flux_helm_releases: flux::HelmRelease, SPEC, Direct, Required;
         /// `backups.velero.io`.
-        VeleroBackups = "velero-backups",
+        VeleroBackups = "velero-backups", velero_backups: backup::VeleroBackup, SPEC, Direct, Required;
         /// `restores.velero.io`.
-        VeleroRestores = "velero-restores",
+        VeleroRestores = "velero-restores", velero_restores: backup::VeleroRestore, SPEC, Direct, Required;
         /// `backups.longhorn.io`.
-        LonghornBackups = "longhorn-backups",
+        LonghornBackups = "longhorn-backups", longhorn_backups: backup::LonghornBackup, SPEC, Direct, Required;
         /// `systembackups.longhorn.io`.
-        LonghornSystemBackups = "longhorn-system-backups",
+        LonghornSystemBackups = "longhorn-system-backups", longhorn_system_backups: backup::LonghornSystemBackup, SPEC, Direct, Required;
         /// `systemrestores.longhorn.io`.
-        LonghornSystemRestores = "longhorn-system-restores",
+        LonghornSystemRestores = "longhorn-system-restores", longhorn_system_restores: backup::LonghornSystemRestore, SPEC, Direct, Required;
         /// `backups.postgresql.cnpg.io`.
-        CnpgBackups = "cnpg-backups",
+        CnpgBackups = "cnpg-backups", cnpg_backups: backup::CnpgBackup, SPEC, Direct, Required;
         /// `virtualmachineinstances.kubevirt.io`.
-        VirtualMachineInstances = "virtual-machine-instances",
+        VirtualMachineInstances = "virtual-machine-instances", virtual_machine_instances: kubevirt::Instance, SPEC, Direct, Required;
         /// `virtualmachineinstancemigrations.kubevirt.io`.
-        VirtualMachineMigrations = "virtual-machine-migrations",
+        VirtualMachineMigrations = "virtual-machine-migrations", virtual_machine_migrations: kubevirt::Migration, SPEC, Direct, Required;
         /// `kubevirts.kubevirt.io`: the configuration of KubeVirt.
-        KubeVirts = "kubevirts",
+        KubeVirts = "kubevirts", kubevirts: kubevirt::KubeVirt, SPEC, Direct, Required;
         /// VolumeAttachments of `storage.k8s.io`.
-        VolumeAttachments = "volume-attachments",
+        VolumeAttachments = "volume-attachments", volume_attachments: VolumeAttachment, SPEC, Direct, Required;
         /// ConfigMaps in maint's namespace: halt and state.
-        ConfigMaps = "config-maps",
+        ConfigMaps = "config-maps", config_maps: ConfigMap, SPEC, Direct, Required;
         /// Our own records.
-        Maintenances = "maintenances",
+        Maintenances = "maintenances", maintenances: Maintenance, SPEC, Direct, Required;
         /// Our own reports: post-checks among them.
-        MaintenanceReports = "maintenance-reports",
-        /// `/readyz` of each expected API server, asked at its own address. Live only.
-        ApiServers = "api-servers",
-        /// The matrix of API servers and kubelets. Live only.
-        Matrix = "matrix",
-        /// The alerts that fire, by the word of an Alertmanager or a Prometheus. Live only.
-        Alerts = "alerts",
-        /// The answers of the custom gates of moment `start`.
-        CustomAtStart = "custom-at-start",
-        /// The answers of the custom gates of moment `handover`.
-        CustomAtHandover = "custom-at-handover",
-        /// The answers of the custom gates of moment `verify`.
-        CustomAtVerify = "custom-at-verify",
-        /// The answers of the custom gates of moment `settle`.
-        CustomAtSettle = "custom-at-settle",
-    }
+        MaintenanceReports = "maintenance-reports", maintenance_reports: MaintenanceReport, SPEC, Direct, Required;
+    } };
 }
+pub(crate) use source_table;
+
+macro_rules! declare_source_ids {
+    ($($(#[$doc:meta])* $variant:ident = $name:literal, $field:ident: $type:ty, $($column:ident),*;)*) => {
+        names! {
+            /// One row of the source table: a kind, or one part of a kind, that gates read.
+            SourceId, "source", {
+                $($(#[$doc])* $variant = $name,)*
+                /// `/readyz` of each expected API server, asked at its own address. Live only.
+                ApiServers = "api-servers",
+                /// The matrix of API servers and kubelets. Live only.
+                Matrix = "matrix",
+                /// The alerts that fire, by the word of an Alertmanager or a Prometheus. Live only.
+                Alerts = "alerts",
+                /// The answers of the custom gates of moment `start`.
+                CustomAtStart = "custom-at-start",
+                /// The answers of the custom gates of moment `handover`.
+                CustomAtHandover = "custom-at-handover",
+                /// The answers of the custom gates of moment `verify`.
+                CustomAtVerify = "custom-at-verify",
+                /// The answers of the custom gates of moment `settle`.
+                CustomAtSettle = "custom-at-settle",
+            }
+        }
+    };
+}
+source_table!(declare_source_ids);
 
 impl SourceId {
     /// The answers of the custom gates of a moment; none where those are never asked.

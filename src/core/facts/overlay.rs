@@ -1,6 +1,7 @@
 //! Newer facts laid over older ones.
 
 use super::{Facts, Item, Listed, Node, Observation};
+use crate::api::source_table;
 
 /// What was asked for anew replaces what was known, also where it could not be read: what is unknown stays so.
 fn renew<T>(known: &mut Observation<T>, newer: Observation<T>) {
@@ -26,130 +27,25 @@ fn renew_node(known: &mut Listed<Node>, newer: Listed<Node>, name: &str) {
     }
 }
 
-impl Facts {
-    /// Takes over whatever `newer` asked for, and of nodes only this one. Each fact keeps its own time, so that what
-    /// stayed ages as before.
-    pub fn overlay(&mut self, newer: Self, node: &str) {
-        let Self {
-            nodes,
-            leases,
-            daemon_sets,
-            services,
-            endpoint_slices,
-            dns_pods,
-            target_pods,
-            action_pods,
-            canary_pods,
-            unscheduled_pods,
-            own_pods,
-            kured_pods,
-            deployments,
-            stateful_sets,
-            replica_sets,
-            horizontal_pod_autoscalers,
-            pod_disruption_budgets,
-            longhorn_volumes,
-            longhorn_replicas,
-            longhorn_engines,
-            longhorn_settings,
-            longhorn_nodes,
-            longhorn_instance_managers,
-            longhorn_attachments,
-            cnpg_clusters,
-            cnpg_pods,
-            persistent_volumes,
-            validating_webhooks,
-            mutating_webhooks,
-            webhook_endpoints,
-            other_pods,
-            database_pods,
-            static_pods,
-            control_plane_pods,
-            workload_pods,
-            network_agent_pods,
-            cilium_nodes,
-            upgrade_plans,
-            jobs,
-            flux_kustomizations,
-            flux_helm_releases,
-            velero_backups,
-            velero_restores,
-            longhorn_backups,
-            longhorn_system_backups,
-            longhorn_system_restores,
-            cnpg_backups,
-            virtual_machine_instances,
-            virtual_machine_migrations,
-            kubevirts,
-            volume_attachments,
-            config_maps,
-            maintenances,
-            maintenance_reports,
-            api_servers,
-            matrix,
-            alerts,
-            custom,
-        } = newer;
-        renew_node(&mut self.nodes, nodes, node);
-        renew(&mut self.leases, leases);
-        renew(&mut self.daemon_sets, daemon_sets);
-        renew(&mut self.services, services);
-        renew(&mut self.endpoint_slices, endpoint_slices);
-        renew(&mut self.dns_pods, dns_pods);
-        renew(&mut self.target_pods, target_pods);
-        renew(&mut self.action_pods, action_pods);
-        renew(&mut self.canary_pods, canary_pods);
-        renew(&mut self.unscheduled_pods, unscheduled_pods);
-        renew(&mut self.own_pods, own_pods);
-        renew(&mut self.kured_pods, kured_pods);
-        renew(&mut self.deployments, deployments);
-        renew(&mut self.stateful_sets, stateful_sets);
-        renew(&mut self.replica_sets, replica_sets);
-        renew(&mut self.horizontal_pod_autoscalers, horizontal_pod_autoscalers);
-        renew(&mut self.pod_disruption_budgets, pod_disruption_budgets);
-        renew(&mut self.longhorn_volumes, longhorn_volumes);
-        renew(&mut self.longhorn_replicas, longhorn_replicas);
-        renew(&mut self.longhorn_engines, longhorn_engines);
-        renew(&mut self.longhorn_settings, longhorn_settings);
-        renew(&mut self.longhorn_nodes, longhorn_nodes);
-        renew(&mut self.longhorn_instance_managers, longhorn_instance_managers);
-        renew(&mut self.longhorn_attachments, longhorn_attachments);
-        renew(&mut self.cnpg_clusters, cnpg_clusters);
-        renew(&mut self.cnpg_pods, cnpg_pods);
-        renew(&mut self.persistent_volumes, persistent_volumes);
-        renew(&mut self.validating_webhooks, validating_webhooks);
-        renew(&mut self.mutating_webhooks, mutating_webhooks);
-        renew(&mut self.webhook_endpoints, webhook_endpoints);
-        renew(&mut self.other_pods, other_pods);
-        renew(&mut self.database_pods, database_pods);
-        renew(&mut self.static_pods, static_pods);
-        renew(&mut self.control_plane_pods, control_plane_pods);
-        renew(&mut self.workload_pods, workload_pods);
-        renew(&mut self.network_agent_pods, network_agent_pods);
-        renew(&mut self.cilium_nodes, cilium_nodes);
-        renew(&mut self.upgrade_plans, upgrade_plans);
-        renew(&mut self.jobs, jobs);
-        renew(&mut self.flux_kustomizations, flux_kustomizations);
-        renew(&mut self.flux_helm_releases, flux_helm_releases);
-        renew(&mut self.velero_backups, velero_backups);
-        renew(&mut self.velero_restores, velero_restores);
-        renew(&mut self.longhorn_backups, longhorn_backups);
-        renew(&mut self.longhorn_system_backups, longhorn_system_backups);
-        renew(&mut self.longhorn_system_restores, longhorn_system_restores);
-        renew(&mut self.cnpg_backups, cnpg_backups);
-        renew(&mut self.virtual_machine_instances, virtual_machine_instances);
-        renew(&mut self.virtual_machine_migrations, virtual_machine_migrations);
-        renew(&mut self.kubevirts, kubevirts);
-        renew(&mut self.volume_attachments, volume_attachments);
-        renew(&mut self.config_maps, config_maps);
-        renew(&mut self.maintenances, maintenances);
-        renew(&mut self.maintenance_reports, maintenance_reports);
-        renew(&mut self.api_servers, api_servers);
-        renew(&mut self.matrix, matrix);
-        renew(&mut self.alerts, alerts);
-        self.custom.extend(custom);
-    }
+macro_rules! declare_overlay {
+    ($($(#[$doc:meta])* $id:ident = $name:literal, $field:ident: $type:ty, $($column:ident),*;)*) => {
+        impl Facts {
+            /// Takes over whatever `newer` asked for, and of nodes only this one. Each fact keeps its own time, so that what
+            /// stayed ages as before.
+            pub fn overlay(&mut self, mut newer: Self, node: &str) {
+                // `take` leaves `NotAsked`, which `renew` ignores below.
+                renew_node(&mut self.nodes, std::mem::take(&mut newer.nodes), node);
+                let Self { $($field,)* api_servers, matrix, alerts, custom } = newer;
+                $(renew(&mut self.$field, $field);)*
+                renew(&mut self.api_servers, api_servers);
+                renew(&mut self.matrix, matrix);
+                renew(&mut self.alerts, alerts);
+                self.custom.extend(custom);
+            }
+        }
+    };
 }
+source_table!(declare_overlay);
 
 #[cfg(test)]
 mod tests {

@@ -2,12 +2,7 @@
 
 use serde_json::Value;
 
-use super::{
-    CanaryPod, CiliumNode, ConfigMap, DaemonSet, Deployment, EndpointSlice, Fields, HorizontalPodAutoscaler, Item, Job,
-    KuredPod, Lease, Maintenance, MaintenanceReport, Malformed, MirrorPod, Node, PersistentVolume, Pod,
-    PodDisruptionBudget, ReplicaSet, Service, StatefulSet, VolumeAttachment, Webhooks, backup, cnpg, flux, kubevirt,
-    longhorn, upgrade,
-};
+use super::{Fields, Item, Malformed, SOURCES};
 use crate::api::SourceId;
 
 /// A kind that is listed: its row of the table and its decoder.
@@ -94,63 +89,27 @@ pub enum Namespaces {
     OfNetworkAgents,
 }
 
-/// Every source that is listed, in the order of every output.
-pub const SOURCES: &[SourceSpec] = &[
-    Node::SPEC,
-    Lease::SPEC,
-    DaemonSet::SPEC,
-    Service::SPEC,
-    EndpointSlice::SPEC,
-    Pod::SPEC,
-    Pod::ON_TARGET,
-    Pod::ACTIONS,
-    CanaryPod::SPEC,
-    Pod::UNSCHEDULED,
-    Pod::OWN,
-    KuredPod::SPEC,
-    Deployment::SPEC,
-    StatefulSet::SPEC,
-    ReplicaSet::SPEC,
-    HorizontalPodAutoscaler::SPEC,
-    PodDisruptionBudget::SPEC,
-    longhorn::Volume::SPEC,
-    longhorn::Replica::SPEC,
-    longhorn::Engine::SPEC,
-    longhorn::Setting::SPEC,
-    longhorn::Node::SPEC,
-    longhorn::InstanceManager::SPEC,
-    longhorn::Attachment::SPEC,
-    cnpg::Cluster::SPEC,
-    Pod::CNPG,
-    PersistentVolume::SPEC,
-    Webhooks::SPEC,
-    Webhooks::MUTATING,
-    EndpointSlice::OF_WEBHOOKS,
-    Pod::OTHERS,
-    Pod::DATABASES,
-    MirrorPod::SPEC,
-    MirrorPod::CONTROL_PLANE,
-    Pod::WORKLOADS,
-    Pod::NETWORK_AGENTS,
-    CiliumNode::SPEC,
-    upgrade::Plan::SPEC,
-    Job::SPEC,
-    flux::Kustomization::SPEC,
-    flux::HelmRelease::SPEC,
-    backup::VeleroBackup::SPEC,
-    backup::VeleroRestore::SPEC,
-    backup::LonghornBackup::SPEC,
-    backup::LonghornSystemBackup::SPEC,
-    backup::LonghornSystemRestore::SPEC,
-    backup::CnpgBackup::SPEC,
-    kubevirt::Instance::SPEC,
-    kubevirt::Migration::SPEC,
-    kubevirt::KubeVirt::SPEC,
-    VolumeAttachment::SPEC,
-    ConfigMap::SPEC,
-    Maintenance::SPEC,
-    MaintenanceReport::SPEC,
-];
+/// How the observer lists a source in a live cluster.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum LiveRead {
+    /// In the namespaces of its spec, concurrently with the other direct sources.
+    Direct,
+    /// After all other sources, limited to what [`crate::gates::follow_up::selections`] returns.
+    FollowUp,
+    /// By dedicated code in the observer, because the request depends on another source.
+    Dependent,
+}
+
+/// Whether a dump is expected to contain a source.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum InDump {
+    /// A dump without it is incomplete (decision 0006).
+    Required,
+    /// Dumps saved for release 0.1.0 do not contain it. A dump without its kind yields `NotAsked`.
+    Optional,
+    /// Only a run reads it.
+    Never,
+}
 
 /// The row of a listed source; none for what is probed (`api-servers`, `matrix`).
 #[must_use]

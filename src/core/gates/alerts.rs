@@ -26,9 +26,9 @@
 #[cfg(test)]
 mod tests;
 
-use super::listing::not_asked;
-use super::reading::{may_be_a_dump, was_failing};
-use super::{Draft, GateInput, GateSpec, Read};
+use super::support::listing::not_asked;
+use super::support::reading::{may_be_a_dump, was_failing};
+use super::{Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::Alert;
 
@@ -41,6 +41,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Off,
     doc: "no alert of Alertmanager or Prometheus fires, but for its own and those to be passed over",
     check,
+    options: Options { configured_moments: |settings| &settings.alerts.moments, ..Options::DEFAULT },
 };
 
 /// Alerts that are meant to fire always, and kured's, which fires because this node is to be maintained.

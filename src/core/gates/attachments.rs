@@ -35,8 +35,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::storage::{NodeIndex, known_at_start};
-use super::{Draft, GateInput, GateSpec, Read, drain};
+use super::support::drain;
+use super::support::storage::{NodeIndex, known_at_start};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::drain::Class;
 use crate::facts::{VolumeAttachment, longhorn};
@@ -56,10 +57,15 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "no stale VolumeAttachment",
     check,
+    options: Options {
+        unused_at: |moment| if moment == Moment::Handover { &[] } else { AT_HANDOVER_ONLY },
+        batch: Batch::Uniform,
+        ..Options::DEFAULT
+    },
 };
 
 /// What only tells which attachments may outlast a drain.
-pub(super) const AT_HANDOVER_ONLY: &[SourceId] = &[SourceId::TargetPods, SourceId::PersistentVolumes];
+const AT_HANDOVER_ONLY: &[SourceId] = &[SourceId::TargetPods, SourceId::PersistentVolumes];
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Attachments, input);

@@ -36,8 +36,8 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::reading::required;
-use super::{Draft, GateInput, GateSpec, Read};
+use super::support::reading::required;
+use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::backup::Progress;
 use crate::facts::{Listed, Metadata, Pod};
@@ -65,6 +65,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "no backup or restore runs on what the node holds",
     check,
+    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -83,7 +84,7 @@ fn check(input: &GateInput<'_>) -> Finding {
 }
 
 /// The nodes that may get another answer than the rest at the start: those that hold something of work in progress.
-pub(super) fn standing_out<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
+fn standing_out<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let moves =
         |pod: &&Pod| !pod.is_finished() && MOVERS.iter().any(|(key, ..)| pod.metadata.labels.contains_key(*key));

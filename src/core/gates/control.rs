@@ -8,8 +8,11 @@
 //! Every post-check that is not clear blocks, unless a person accepted it or workers merely joined. Which is the latest
 //! plays no part: after a power cut clocks are the last thing to rest on.
 
-use super::reading::{document, in_flight, installed, required};
-use super::{Draft, GateInput, GateSpec};
+use std::collections::BTreeSet;
+
+use super::support::each::nodes_that;
+use super::support::reading::{document, in_flight, installed, required};
+use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::{
     Evidence, Finding, GateId, Halt, Heals, Hold, Moment, Policy, Proven, Reason, ReportKind, SourceId, Status,
@@ -36,7 +39,13 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "not halted, node not on hold, mode allows, no running or red post-check",
     check,
+    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
 };
+
+/// The workers whose finding at moment `start` may differ from that of the other workers.
+fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+    nodes_that(input, |node| node.metadata.annotations.contains_key(ANNOTATION_HOLD))
+}
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Control, input);

@@ -8,9 +8,15 @@
 //! Without that condition, members are found by their static pods, on Talos by the control-plane label, or in the
 //! configuration. If none is found, the gate warns. An external datastore is covered by each server's `/readyz`.
 
-use super::listing::{Listing, built_in};
-use super::reading::may_be_a_dump;
-use super::{Draft, GateInput, GateSpec, Read, etcd, nodes};
+pub(super) mod etcd;
+
+use std::collections::BTreeSet;
+
+use super::support::each::nodes_that;
+use super::support::listing::{Listing, built_in};
+use super::support::nodes;
+use super::support::reading::may_be_a_dump;
+use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Lease, Node};
 use crate::matrix::{ApiServer, Readiness};
@@ -37,7 +43,18 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "expected API servers ready; the other etcd voters keep quorum",
     check,
+    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
 };
+
+/// The workers whose finding at moment `start` may differ from that of the other workers.
+fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+    let servers = input.facts.api_servers.known().map_or(&[][..], Vec::as_slice);
+    let mut apart = nodes_that(input, |node| servers.iter().any(|server| serves(server, node)));
+    apart.extend(input.settings.control_plane.etcd_members.iter().map(String::as_str));
+    let pods = input.facts.control_plane_pods.good().filter_map(|pod| pod.0.as_deref());
+    apart.extend(pods.filter(|pod| pod.is_component("etcd")).filter_map(|pod| pod.node_name.as_deref()));
+    apart
+}
 
 /// The evidence field of a last control-plane node.
 const OTHER_SERVERS: &str = "other Ready control-plane nodes";

@@ -6,9 +6,9 @@
 
 use jiff::SignedDuration;
 
-use super::dns;
-use super::listing::{Listing, built_in};
-use super::{Draft, GateInput, GateSpec};
+use super::support::dns;
+use super::support::listing::{Listing, built_in};
+use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Deployment, HorizontalPodAutoscaler, Lease, Node, TriState};
 
@@ -34,6 +34,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "the autoscaler that holds two DNS replicas really scales",
     check,
+    options: Options { batch: Batch::Uniform, ..Options::DEFAULT },
 };
 
 /// The controller manager's Lease: namespace and name, on every distribution that elects a leader.
@@ -277,11 +278,12 @@ fn without_autoscaler<'a>(
 mod tests {
     use serde_json::{Value, json};
 
+    use super::super::testing::table::{Row, Table};
     use super::super::testing::*;
     use super::*;
     use crate::facts::{FailureKind, Observation};
 
-    type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+    const TABLE: Table = Table(&GATE, World::healthy);
 
     const BLOCK: Status = Status::Block;
     const PASS: Status = Status::Pass;
@@ -369,14 +371,7 @@ mod tests {
 
     #[test]
     fn autoscaler() {
-        for (name, bend, shape, status, reason, message) in ROWS {
-            let mut world = World::healthy();
-            bend(&mut world);
-            let mut case = world.case();
-            shape(&mut case);
-            let finding = case.ask(&GATE);
-            assert_eq!((finding.status, finding.reason, sentence(&finding)), (*status, *reason, *message), "{name}");
-        }
+        TABLE.check_exact(ROWS);
     }
 
     #[test]

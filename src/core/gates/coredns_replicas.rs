@@ -4,8 +4,9 @@
 //! (`endpoints[].conditions`), the nodes and Leases of their endpoints, and at the start the Deployment behind them.
 //! *When unknown*: a list was not read, or an endpoint that would decide cannot be placed on a node.
 
-use super::dns::{self, Dns, Lack};
-use super::{Draft, GateInput, GateSpec, nodes};
+use super::support::dns::{self, Dns, Lack};
+use super::support::nodes;
+use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::facts::Deployment;
 
@@ -25,6 +26,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "at least two ready, not terminating endpoints behind the DNS Service",
     check,
+    options: Options { batch: Batch::Uniform, ..Options::DEFAULT },
 };
 
 fn check(input: &GateInput<'_>) -> Finding {

@@ -5,8 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use super::dns::{self, Dns, Lack};
-use super::{Draft, GateInput, GateSpec, flight};
+use super::support::dns::{self, Dns, Lack};
+use super::support::flight;
+use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 
 /// The row of this gate.
@@ -25,6 +26,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "DNS endpoints on two different Ready nodes, one of which stays",
     check,
+    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -49,7 +51,7 @@ fn check(input: &GateInput<'_>) -> Finding {
 }
 
 /// The nodes that may get another answer than the rest at the start: those that answer DNS.
-pub(super) fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let dns = dns::read(&mut Draft::new(GateId::CorednsSpread, input), input);
     let places: BTreeSet<&str> = dns.iter().flat_map(Dns::places).collect();
     input.facts.nodes.good().map(|node| node.metadata.name.as_str()).filter(|name| places.contains(name)).collect()
@@ -96,12 +98,13 @@ fn stays(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>, away: &BTr
 mod tests {
     use serde_json::{Value, json};
 
+    use super::super::testing::table::{Row, Table};
     use super::super::testing::*;
     use super::*;
     use crate::api::Status;
     use crate::facts::{FailureKind, Observation};
 
-    type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+    const TABLE: Table = Table(&GATE, World::healthy);
 
     const BLOCK: Status = Status::Block;
     const PASS: Status = Status::Pass;
@@ -176,14 +179,7 @@ mod tests {
 
     #[test]
     fn spread() {
-        for (name, bend, shape, status, reason, message) in ROWS {
-            let mut world = World::healthy();
-            bend(&mut world);
-            let mut case = world.case();
-            shape(&mut case);
-            let finding = case.ask(&GATE);
-            assert_eq!((finding.status, finding.reason, sentence(&finding)), (*status, *reason, *message), "{name}");
-        }
+        TABLE.check_exact(ROWS);
     }
 
     #[test]

@@ -34,9 +34,11 @@ mod labelled;
 #[cfg(test)]
 mod tests;
 
-use super::each::{Concerns, Spread};
-use super::storage::{NodeIndex, required};
-use super::{Draft, GateInput, GateSpec, Read};
+use std::collections::BTreeSet;
+
+use super::support::each::{Concerns, Spread, nodes_that};
+use super::support::storage::{NodeIndex, required};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
 use cluster::Judge;
 
@@ -55,7 +57,24 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "PostgreSQL clusters (CloudNativePG) and databases by label whole; a primary on the node can move",
     check,
+    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
 };
+
+/// The workers whose finding at moment `start` may differ from that of the other workers.
+fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+    let mut apart = BTreeSet::new();
+    for source in GATE.reads {
+        let pods = match source {
+            SourceId::Nodes | SourceId::CnpgClusters => continue,
+            SourceId::CnpgPods => &input.facts.cnpg_pods,
+            SourceId::DatabasePods => &input.facts.database_pods,
+            // It might tie a database to any node.
+            _ => return nodes_that(input, |_| true),
+        };
+        apart.extend(pods.good().filter_map(|pod| pod.node_name.as_deref()));
+    }
+    apart
+}
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Databases, input);

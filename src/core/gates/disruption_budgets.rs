@@ -25,9 +25,9 @@
 #[cfg(test)]
 mod tests;
 
-use super::drain;
-use super::listing::{built_in, lacks};
-use super::{Draft, GateInput, GateSpec, spec_of};
+use super::support::drain;
+use super::support::listing::{built_in, lacks};
+use super::{Draft, GateInput, GateSpec, Options, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::{BudgetLook, DrainPlan, Verdict};
 
@@ -40,6 +40,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "no budget keeps a pod on the node for ever",
     check,
+    options: Options::DEFAULT,
 };
 
 fn check(input: &GateInput<'_>) -> Finding {

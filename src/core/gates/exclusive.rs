@@ -10,12 +10,14 @@
 //! An entry of ours is neither: of this run it is the run's own hold, of another it blocks. The annotation
 //! `weave.works/kured-reboot-in-progress` alone is a wish and is not read here: kured writes it before it is let go.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::reading::{deletion_taint, in_flight, installed, node_exists, required};
-use super::{Draft, GateInput, GateSpec, nodes};
+use super::support::each::{ends_a_name, nodes_that};
+use super::support::nodes;
+use super::support::reading::{deletion_taint, in_flight, installed, node_exists, required};
+use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Heals, Moment, Outcome, Policy, Reason, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance, Node};
 use crate::kured::hold::{is_of, owner_of};
@@ -37,7 +39,20 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "fewer other nodes unavailable than the limit; no foreign kured lock of an existing node",
     check,
+    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
 };
+
+/// The workers whose finding at moment `start` may differ from that of the other workers.
+fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+    let facts = input.facts;
+    let mut apart = nodes_that(input, |node| node.is_cordoned() || deletion_taint(node).is_some());
+    apart.extend(nodes_that(input, |node| nodes::not_ready(node).is_some()));
+    apart.extend(facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
+    // Holders of kured's lock, wherever it is and whatever its format.
+    let texts = facts.daemon_sets.good().flat_map(|one| one.metadata.annotations.values());
+    apart.extend(texts.flat_map(|text| text.split(ends_a_name)));
+    apart
+}
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Exclusive, input);

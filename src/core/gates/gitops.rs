@@ -27,9 +27,9 @@
 #[cfg(test)]
 mod tests;
 
-use super::listing::not_asked;
-use super::reading::{may_be_a_dump, was_failing};
-use super::{Draft, GateInput, GateSpec, Read};
+use super::support::listing::not_asked;
+use super::support::reading::{may_be_a_dump, was_failing};
+use super::{Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::flux::{Reconciled, Standing};
 use crate::facts::{Condition, Listed, Metadata};
@@ -44,6 +44,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Warn,
     doc: "Flux: failing, working and suspended objects named, and who owns what maint touches",
     check,
+    options: Options { configured_moments: |settings| &settings.gitops.moments, ..Options::DEFAULT },
 };
 
 /// Characters of a condition's message that are shown: those of Helm fill pages.

@@ -11,8 +11,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::reading::{may_be_a_dump, required, required_value, was_failing};
-use super::{Draft, GateInput, GateSpec, nodes};
+use super::support::nodes;
+use super::support::reading::{may_be_a_dump, required, required_value, was_failing};
+use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Node, Observation};
 use crate::matrix::diagnosis::{Context, Seen, Shape, diagnose};
@@ -32,6 +33,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "every API server reaches every kubelet by a fresh connection",
     check,
+    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
 };
 
 /// Names shown in one sentence; all are in the evidence.
@@ -124,7 +126,7 @@ fn judge(input: &GateInput<'_>) -> Finding {
 
 /// The workers that may get another answer than the rest at the start: those with a pair that is not green. Where these
 /// are far more than may fail, it matters only to the first, which the evidence names.
-pub(super) fn standing_out<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
+fn standing_out<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let (Some(matrix), Some(servers)) = (facts.matrix.known(), facts.api_servers.known()) else {
         return BTreeSet::new();

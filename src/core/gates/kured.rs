@@ -11,8 +11,8 @@
 
 use std::collections::BTreeSet;
 
-use super::reading::{document, installed, node_exists, required, was_failing};
-use super::{Draft, GateInput, GateSpec};
+use super::support::reading::{document, installed, node_exists, required, was_failing};
+use super::{Draft, GateInput, GateSpec, Options};
 use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_KURED_IN_PROGRESS};
 use crate::api::{
     Action, Asked, Evidence, Finding, GateId, Moment, Policy, QuestionSource, Reason, SourceId, Status, Trigger,
@@ -53,6 +53,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "kured will really come, and only when told",
     check,
+    options: Options::DEFAULT,
 };
 
 fn check(input: &GateInput<'_>) -> Finding {

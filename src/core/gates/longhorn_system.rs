@@ -38,8 +38,8 @@ mod system;
 #[cfg(test)]
 mod tests;
 
-use super::each::{Concerns, Spread};
-use super::{Draft, GateInput, GateSpec, Read};
+use super::support::each::{Concerns, Spread};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use system::{Part, Problem, System};
 
@@ -62,6 +62,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "Longhorn's nodes, instance managers and disks whole; it will let the node be drained",
     check,
+    options: Options { batch: Batch::Custom(check_each), ..Options::DEFAULT },
 };
 
 /// In the order in which a person wants to hear of them: among several the first speaks.
@@ -101,7 +102,7 @@ fn check(input: &GateInput<'_>) -> Finding {
 
 /// The answers for many nodes at the start; none where the nodes are not known. What is fine for nobody in particular
 /// can only stop the nodes that it is on.
-pub(super) fn check_each<'a>(nobody: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
+fn check_each<'a>(nobody: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
     let mut draft = Draft::new(GateId::LonghornSystem, nobody);
     let Read::Known(members) = draft.read(SourceId::LonghornNodes, &nobody.facts.longhorn_nodes) else { return None };
     let count = members.len();
@@ -159,7 +160,8 @@ fn judge(system: &System<'_>, part: &Part<'_>) -> Vec<Problem> {
 fn add(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
     let back = matches!(input.moment, Moment::Verify | Moment::Settle);
     let seen = problem.evidence.first();
-    let known = back && seen.is_some_and(|first| super::reading::was_failing(input, GateId::LonghornSystem, first));
+    let known =
+        back && seen.is_some_and(|first| super::support::reading::was_failing(input, GateId::LonghornSystem, first));
     let (status, message) = match problem.status {
         Status::Block if known => (Status::Warn, format!("{} (as at the start)", problem.message)),
         status => (status, problem.message),

@@ -43,10 +43,10 @@ mod volume;
 
 use jiff::Timestamp;
 
-use super::each::{Concerns, Spread};
-use super::longhorn_settings::LonghornSettings;
-use super::storage::{List, NodeIndex, known_at_start, required};
-use super::{Draft, GateInput, GateSpec, Read};
+use super::support::each::{Concerns, Spread};
+use super::support::longhorn_settings::LonghornSettings;
+use super::support::storage::{List, NodeIndex, known_at_start, required};
+use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::longhorn::Volume;
 use view::{Cluster, Problem, View};
@@ -67,6 +67,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "no Longhorn volume degraded, rebuilding or in transition; no last copy on the node",
     check,
+    options: Options { batch: Batch::Custom(check_each), ..Options::DEFAULT },
 };
 
 /// In the order in which a person wants to hear of them: among several the first speaks.
@@ -107,7 +108,7 @@ fn check(input: &GateInput<'_>) -> Finding {
 
 /// The answers for many nodes at the start; none where there is no list of volumes. A volume that is fine for nobody in
 /// particular can only stop the nodes that it is on.
-pub(super) fn check_each<'a>(nobody: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
+fn check_each<'a>(nobody: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
     let mut draft = Draft::new(GateId::LonghornVolumes, nobody);
     let Read::Known(volumes) = draft.read(SourceId::LonghornVolumes, &nobody.facts.longhorn_volumes) else {
         return None;

@@ -36,8 +36,9 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use super::reading::required;
-use super::{Draft, GateInput, GateSpec, nodes, storage};
+use super::support::reading::required;
+use super::support::{nodes, storage};
+use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::{DaemonSet, Node};
 use crate::network::{Plugin, plugin_of};
@@ -59,6 +60,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "agents of the network plug-in (Cilium, Calico, flannel ...) Ready where they must be",
     check,
+    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -102,7 +104,7 @@ fn check(input: &GateInput<'_>) -> Finding {
 
 /// The nodes that may get another answer than the rest at the start: those that are not judged as others, that
 /// something is wrong on, or whose address an agent is given.
-pub(super) fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let all: Vec<&Node> = facts.nodes.good().collect();
     let pods: Vec<_> = facts.network_agent_pods.good().collect();

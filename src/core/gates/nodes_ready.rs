@@ -14,8 +14,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::reading::{required, was_failing};
-use super::{Draft, GateInput, GateSpec, nodes};
+use super::support::nodes;
+use super::support::reading::{required, was_failing};
+use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Lease, Node, TriState};
 
@@ -28,6 +29,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "other nodes Ready with a fresh Lease, no pressure, network up",
     check,
+    options: Options { batch: Batch::UniformExcept(unwell), ..Options::DEFAULT },
 };
 
 const PRESSURES: [&str; 3] = ["MemoryPressure", "DiskPressure", "PIDPressure"];
@@ -78,7 +80,7 @@ fn by_node(leases: Vec<&Lease>) -> BTreeMap<&str, &Lease> {
 }
 
 /// The nodes that something is wrong with.
-pub(super) fn unwell<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn unwell<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let leases =
         required(&mut Draft::new(GateId::NodesReady, input), SourceId::Leases, &input.facts.leases).map(by_node);
     let unwell = input.facts.nodes.good().filter(|node| !problems(input, node, leases.as_ref()).is_empty());

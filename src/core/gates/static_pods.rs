@@ -25,9 +25,10 @@ pub(super) mod tests;
 
 use std::collections::BTreeSet;
 
-use super::listing::{Listing, built_in};
-use super::reading::{mirror_pods, was_failing};
-use super::{Draft, GateInput, GateSpec, nodes};
+use super::support::listing::{Listing, built_in};
+use super::support::nodes;
+use super::support::reading::{mirror_pods, was_failing};
+use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::names::ANNOTATION_OWNER;
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::{Listed, Node, Pod};
@@ -41,6 +42,11 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "static pods, such as the scheduler and the controller manager, are Ready",
     check,
+    options: Options {
+        unused_at: |moment| if moment == Moment::Verify { &[SourceId::StaticPods] } else { &[SourceId::TargetPods] },
+        batch: Batch::UniformExcept(standing_out),
+        ..Options::DEFAULT
+    },
 };
 
 const COMPONENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kube-scheduler"];
@@ -124,7 +130,7 @@ fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, node: &str, pod: &str, p
 }
 
 /// The workers whose finding may differ from that of the others.
-pub(super) fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let failing = input.facts.static_pods.good().filter_map(|pod| pod.0.as_deref()).filter(|pod| !pod.is_ready());
     let skipped = input.facts.nodes.good().filter(|node| is_skipped(input, node));
     failing.map(node_of).chain(skipped.map(|node| node.metadata.name.as_str())).collect()

@@ -5,8 +5,9 @@
 //! and everybody who judged cordons by one mark got it wrong in one direction (kured#63, k8s-driver-manager#212).
 //! After the return only the boot ID proves a reboot: a short one never leaves Ready.
 
-use super::reading::{deletion_taint, document, node_exists, required};
-use super::{Draft, GateInput, GateSpec, RunContext, nodes};
+use super::support::nodes;
+use super::support::reading::{deletion_taint, document, node_exists, required};
+use super::{Draft, GateInput, GateSpec, Options, RunContext};
 use crate::api::names::{ANNOTATION_OWNER, FIELD_MANAGER};
 use crate::api::{Evidence, Finding, GateId, Moment, Owner, Policy, Reason, SourceId, Status, Trigger};
 use crate::facts::{Lease, Node};
@@ -27,6 +28,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "the node itself: Ready, not cordoned by someone else, still ours at hand-over",
     check,
+    options: Options::DEFAULT,
 };
 
 /// Names of existing nodes shown where the wanted one does not exist.

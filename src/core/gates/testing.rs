@@ -1,8 +1,11 @@
 //! Builders for the tables of the gates: a healthy cluster of three nodes that each row bends in one place.
 
 pub(crate) mod longhorn;
+pub(crate) mod mutation;
+mod properties;
 mod spoil;
 mod storage;
+pub(crate) mod table;
 
 use std::collections::BTreeMap;
 
@@ -14,7 +17,7 @@ pub(crate) use self::storage::{
     LonghornDocuments, longhorn_engine, longhorn_healthy, longhorn_replica, longhorn_setting, longhorn_volume,
     volume_attachment,
 };
-pub(crate) use super::draft::sentence;
+pub(crate) use super::support::draft::sentence;
 use super::{GateInput, GateSpec, RunContext};
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
 use crate::config::{Length, Mode, Scope, Settings, Weekday, Window, Zone};

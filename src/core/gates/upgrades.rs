@@ -26,9 +26,9 @@
 #[cfg(test)]
 mod tests;
 
-use super::listing::{built_in, not_asked};
-use super::reading::may_be_a_dump;
-use super::{Draft, GateInput, GateSpec, Read};
+use super::support::listing::{built_in, not_asked};
+use super::support::reading::may_be_a_dump;
+use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::upgrade::Plan;
 use crate::facts::{Condition, Job};
@@ -42,6 +42,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "no plan of system-upgrade-controller at work on a node, no chart being installed",
     check,
+    options: Options { batch: Batch::Uniform, ..Options::DEFAULT },
 };
 
 fn check(input: &GateInput<'_>) -> Finding {

@@ -29,8 +29,8 @@
 #[cfg(test)]
 mod tests;
 
-use super::storage::{NodeIndex, required};
-use super::{Draft, GateInput, GateSpec, Read};
+use super::support::storage::{NodeIndex, required};
+use super::{Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
 use crate::facts::kubevirt::{Instance, Migration};
 
@@ -55,6 +55,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "virtual machines (KubeVirt) on the node can move, or may stop",
     check,
+    options: Options::DEFAULT,
 };
 
 /// Label by which KubeVirt says that a node takes virtual machines.

@@ -13,8 +13,9 @@ use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
 
-use super::reading::installed;
-use super::{Draft, GateInput, GateSpec, HardStop, clocks};
+use super::support::clocks;
+use super::support::reading::installed;
+use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options};
 use crate::api::{Evidence, Finding, GateId, Heals, Moment, Phase, Policy, Reason, SourceId, Status, Trigger};
 use crate::config::{Mode, Zone};
 use crate::facts::Maintenance;
@@ -38,7 +39,16 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "unattended runs only: inside a window with room left; the hard stop has not passed; clocks agree",
     check,
+    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
 };
+
+/// The workers whose finding at moment `start` may differ from that of the other workers.
+fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+    let runs = input.facts.maintenances.good();
+    runs.filter(|run| run.opening.is_some() && run.phase == Phase::Cancelled)
+        .map(|run| run.node_name.as_str())
+        .collect()
+}
 
 /// What evidence of this gate is about.
 const SETTINGS: &str = "the configuration";

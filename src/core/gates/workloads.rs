@@ -39,9 +39,9 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use super::drain;
-use super::listing::built_in;
-use super::{Draft, GateInput, GateSpec};
+use super::support::drain;
+use super::support::listing::built_in;
+use super::{Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::{DrainPlan, Warning, WarningKind};
 use crate::facts::{Item, Listed, Pod};
@@ -77,10 +77,20 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "no pod of the node is lost; its DaemonSets and evicted workloads recover",
     check,
+    options: Options { unused_at, ..Options::DEFAULT },
 };
 
+fn unused_at(moment: Moment) -> &'static [SourceId] {
+    match moment {
+        Moment::Start => &[],
+        // Only a run with workloads to recover reads anything then; see `recovery::READS`.
+        Moment::Settle => GATE.reads,
+        _ => AT_START_ONLY,
+    }
+}
+
 /// What only the warnings of the start read.
-pub(super) const AT_START_ONLY: &[SourceId] = &[
+const AT_START_ONLY: &[SourceId] = &[
     SourceId::PersistentVolumes,
     SourceId::ValidatingWebhooks,
     SourceId::MutatingWebhooks,

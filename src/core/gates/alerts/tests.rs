@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use super::super::RunContext;
-use super::super::testing::{Case, World, ago, now, survivors};
+use super::super::testing::table::{Row, Table, assert_exactly_allowed};
+use super::super::testing::{Case, World, ago, now};
 use super::GATE;
 use crate::api::{Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{FailureKind, Observation};
@@ -45,7 +46,7 @@ fn ignored(case: &mut Case) {
     case.settings.alerts.ignore = vec!["CPUThrottlingHigh".to_owned()];
 }
 
-type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+const TABLE: Table = Table(&GATE, quiet);
 
 const HEALTHY: &[Row] = &[
     (
@@ -130,41 +131,22 @@ const SICK: &[Row] = &[
     ),
 ];
 
-fn case_of(row: &Row) -> Case {
-    let mut world = quiet();
-    (row.1)(&mut world);
-    let mut case = world.case();
-    (row.2)(&mut case);
-    case
-}
-
 #[test]
 fn alerts_count_unless_they_are_to_be_passed_over() {
-    for row in HEALTHY.iter().chain(SICK) {
-        let (name, .., status, reason, message) = row;
-        let finding = case_of(row).ask(&GATE);
-        assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {finding:?}");
-        assert!(finding.message.contains(message), "{name}: {}", finding.message);
-    }
-    assert_eq!(case_of(&SICK[0]).ask(&GATE).since.map(|since| now().duration_since(since).as_secs()), Some(600));
+    TABLE.check(HEALTHY.iter().chain(SICK));
+    assert_eq!(TABLE.case(&SICK[0]).ask(&GATE).since.map(|since| now().duration_since(since).as_secs()), Some(600));
 }
 
 #[test]
 fn no_gap_makes_an_alert_fine() {
-    let mut fine = Vec::new();
-    for row in SICK {
-        let mut world = quiet();
-        (row.1)(&mut world);
-        fine.extend(survivors(&GATE, &world, row.2).into_iter().map(|left| format!("{}: {left}", row.0)));
-    }
-    assert!(fine.is_empty(), "{}", fine.join("\n"));
+    assert_exactly_allowed(&TABLE.survivors(SICK), &[]);
 }
 
 #[test]
 fn what_was_so_at_the_start_only_warns_afterwards() {
     for moment in [Moment::Verify, Moment::Settle] {
-        let then = case_of(&SICK[0]).ask(&GATE);
-        let mut case = case_of(&SICK[0]);
+        let then = TABLE.case(&SICK[0]).ask(&GATE);
+        let mut case = TABLE.case(&SICK[0]);
         case.moment = moment;
         case.run = Some(RunContext { baseline: vec![then], ..RunContext::default() });
         assert_eq!(case.ask(&GATE).status, Status::Warn, "{moment}");

@@ -9,7 +9,7 @@ use super::super::testing::{
 use super::GATE;
 use crate::api::{Moment, Reason, Status, Strategy};
 use crate::facts::{FailureKind, Observation};
-use crate::gates::mutation::mutations;
+use crate::gates::testing::mutation::mutations;
 
 struct World {
     case: Case,

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::storage::required;
+use super::super::support::storage::required;
 use super::super::{Draft, GateInput};
 use super::{Job, add, optional};
 use crate::api::{Evidence, Moment, Reason, SourceId, Strategy};

@@ -4,10 +4,11 @@ use serde_json::{Value, json};
 
 use super::super::RunContext;
 use super::super::testing::longhorn::longhorn_attachment;
-use super::super::testing::{Case, World, ago, now, survivors};
+use super::super::testing::table::{Row, Table, assert_exactly_allowed, failed};
+use super::super::testing::{Case, World, ago};
 use super::GATE;
-use crate::api::{Finding, Moment, Reason, SourceId, Status, Strategy};
-use crate::facts::{FailureKind, Listed, Observation};
+use crate::api::{Moment, Reason, SourceId, Status, Strategy};
+use crate::facts::FailureKind;
 
 fn object(api: &str, kind: &str, namespace: &str, name: &str, spec: &Value, status: &Value) -> Value {
     json!({
@@ -80,7 +81,7 @@ fn cordoned_only(case: &mut Case) {
     case.strategy = Strategy::CordonOnly;
 }
 
-type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+const TABLE: Table = Table(&GATE, || World::healthy().with_longhorn());
 const PASS: Status = Status::Pass;
 const BLOCK: Status = Status::Block;
 const FINE: &str = "no backup or restore runs on what worker2 holds";
@@ -400,20 +401,9 @@ fn world(bend: fn(&mut World)) -> World {
     world
 }
 
-fn ask(row: &Row) -> Finding {
-    let mut case = world(row.1).case();
-    (row.2)(&mut case);
-    case.ask(&GATE)
-}
-
 #[test]
 fn what_is_at_work_on_the_node_is_waited_for() {
-    for row in HEALTHY.iter().chain(SICK) {
-        let (name, _, _, status, reason, message) = row;
-        let finding = ask(row);
-        assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {finding:?}");
-        assert!(finding.message.contains(message), "{name}: {}", finding.message);
-    }
+    TABLE.check(HEALTHY.iter().chain(SICK));
     for reason in GATE.reasons {
         assert!(SICK.iter().any(|row| row.4 == *reason), "{reason}");
     }
@@ -449,26 +439,11 @@ const ALLOWED: &[(&str, &str)] = &[
 
 #[test]
 fn no_gap_makes_a_blocking_cluster_fine() {
-    let (mut fine, mut needed) = (Vec::new(), std::collections::BTreeSet::new());
-    for row in SICK {
-        for left in survivors(&GATE, &world(row.1), row.2) {
-            match ALLOWED.iter().find(|(end, _)| left.ends_with(end)) {
-                Some((end, _)) => drop(needed.insert(*end)),
-                None => fine.push(format!("{}: {left}", row.0)),
-            }
-        }
-    }
-    assert!(fine.is_empty(), "{}", fine.join("\n"));
-    for (end, _) in ALLOWED {
-        assert!(needed.contains(end), "{end} is allowed and stops all the same");
-    }
+    assert_exactly_allowed(&TABLE.survivors(SICK), ALLOWED);
 }
 
 #[test]
 fn what_is_installed_and_cannot_be_read_is_unknown() {
-    fn failed<T>(kind: FailureKind) -> Listed<T> {
-        Observation::Failed { kind, detail: "storage is (re)initializing".to_owned(), at: now() }
-    }
     type Bend = fn(&mut Case, FailureKind);
     const ROWS: &[(&str, Bend)] = &[
         ("velero backups", |c, kind| c.facts.velero_backups = failed(kind)),

@@ -7,7 +7,7 @@ use crate::api::{Moment, Reason, Status, Trigger};
 use crate::config::Mode;
 use crate::facts::{FailureKind, Observation};
 use crate::gates::RunContext;
-use crate::gates::mutation;
+use crate::gates::testing::mutation;
 use crate::gates::testing::{Case, ago, good, known, node, now};
 
 /// A node that was proven good after its present boot.

@@ -3,7 +3,7 @@
 use crate::api::{Evidence, GateId, Moment, Reason, Status, Strategy};
 use crate::facts::cnpg::Cluster;
 use crate::facts::{Pod, TriState};
-use crate::gates::storage::NodeIndex;
+use crate::gates::support::storage::NodeIndex;
 use crate::gates::{Draft, GateInput};
 
 /// A cluster, its instances, and where they are.

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::super::listing::built_in;
+use super::super::support::listing::built_in;
 use super::super::{Draft, GateInput};
 use crate::api::{Evidence, GateId, Moment, Reason, SourceId, Status, Strategy};
 use crate::config::Database;
@@ -82,7 +82,7 @@ mod tests {
     use crate::config::Settings;
     use crate::facts::Observation;
     use crate::gates::RunContext;
-    use crate::gates::drain::testing::pod;
+    use crate::gates::support::drain::testing::pod;
     use crate::gates::testing::{Case, World};
 
     /// A database of three with Ready pods on the workers of these numbers, each listed twice; `x` is one that is not

@@ -3,7 +3,8 @@
 use serde_json::{Value, json};
 
 use super::super::RunContext;
-use super::super::testing::{Case, World, survivors};
+use super::super::testing::table::{RowWithWorld as Row, Table, assert_allowed, failed};
+use super::super::testing::{Case, World};
 use super::GATE;
 use crate::api::{Moment, Reason, SourceId, Status, Strategy};
 use crate::facts::{FailureKind, Observation};
@@ -89,7 +90,7 @@ fn settle(case: &mut Case) {
     at(case, Moment::Settle);
 }
 
-type Row = (&'static str, fn() -> World, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+const TABLE: Table = Table(&GATE, three);
 
 const HEALTHY: &[Row] = &[
     (
@@ -458,22 +459,9 @@ const SICK: &[Row] = &[
     ),
 ];
 
-fn case_of(row: &Row) -> Case {
-    let mut world = row.1();
-    (row.2)(&mut world);
-    let mut case = world.case();
-    (row.3)(&mut case);
-    case
-}
-
 #[test]
 fn clusters_are_judged_by_what_the_moment_needs() {
-    for row in HEALTHY.iter().chain(SICK) {
-        let (name, .., status, reason, message) = row;
-        let finding = case_of(row).ask(&GATE);
-        assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {finding:?}");
-        assert!(finding.message.contains(message), "{name}: {}", finding.message);
-    }
+    TABLE.check(HEALTHY.iter().chain(SICK));
 }
 
 /// What may go without a stop: the end of what was done, and why that is right.
@@ -496,17 +484,7 @@ const ALLOWED: &[(&str, &str)] = &[
 
 #[test]
 fn no_gap_makes_a_blocking_cluster_fine() {
-    let mut fine = Vec::new();
-    for row in SICK.iter().filter(|row| row.4 == Status::Block) {
-        let mut world = row.1();
-        (row.2)(&mut world);
-        for left in survivors(&GATE, &world, row.3) {
-            if !ALLOWED.iter().any(|(end, _)| left.ends_with(end)) {
-                fine.push(format!("{}: {left}", row.0));
-            }
-        }
-    }
-    assert!(fine.is_empty(), "{}", fine.join("\n"));
+    assert_allowed(&TABLE.survivors(SICK.iter().filter(|row| row.4 == Status::Block)), ALLOWED);
 }
 
 #[test]
@@ -533,11 +511,6 @@ fn what_was_no_better_at_the_start_holds_nobody() {
 
 #[test]
 fn what_is_installed_and_cannot_be_read_is_unknown() {
-    let failed = |kind| Observation::Failed {
-        kind,
-        detail: "storage is (re)initializing".to_owned(),
-        at: super::super::testing::now(),
-    };
     for kind in FailureKind::ALL {
         let mut case = three().case();
         case.facts.cnpg_clusters = failed(*kind);

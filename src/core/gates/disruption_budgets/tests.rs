@@ -2,10 +2,11 @@
 
 use serde_json::json;
 
-use super::super::drain::testing::{budget, daemon, daemon_set, pod};
+use super::super::support::drain::testing::{budget, daemon, daemon_set, pod};
+use super::super::testing::table::{Row, Table};
 use super::super::testing::{Case, World, survivors};
 use super::GATE;
-use crate::api::{Moment, Reason, SourceId, Status, Strategy};
+use crate::api::{Reason, SourceId, Status, Strategy};
 use crate::facts::{FailureKind, Observation};
 
 /// Two pods of three on the node, and a budget that lets one go at a time.
@@ -16,7 +17,7 @@ fn world() -> World {
     world
 }
 
-type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+const TABLE: Table = Table(&GATE, world);
 
 fn same(_: &mut World) {}
 fn start(_: &mut Case) {}
@@ -149,16 +150,7 @@ fn what_can_never_be_evicted_blocks_and_what_waits_is_told() {
             "Pod shop/web-a",
         ),
     ];
-    for (name, bend, shape, status, reason, message) in rows {
-        let mut world = world();
-        bend(&mut world);
-        let mut case = world.case();
-        case.moment = Moment::Start;
-        shape(&mut case);
-        let finding = case.ask(&GATE);
-        assert_eq!((finding.status, finding.reason), (status, reason), "{name}: {finding:?}");
-        assert!(finding.message.contains(message), "{name}: {}", finding.message);
-    }
+    TABLE.check(&rows);
 }
 
 #[test]

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::GATE;
 use crate::api::{Moment, Reason, Status};
 use crate::facts::{FailureKind, Observation};
-use crate::gates::mutation;
+use crate::gates::testing::mutation;
 use crate::gates::testing::{Case, NODES, ago, good, known, node, now};
 
 fn case() -> Case {

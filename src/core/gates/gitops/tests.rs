@@ -1,14 +1,13 @@
 //! The table of gate `gitops`.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value, json};
 
 use super::super::RunContext;
-use super::super::testing::{Case, World, ago, kured_daemon_set, now, survivors};
+use super::super::testing::table::{Row, Table, assert_exactly_allowed, failed};
+use super::super::testing::{Case, World, ago, kured_daemon_set};
 use super::GATE;
 use crate::api::{Moment, Policy, Reason, SourceId, Status};
-use crate::facts::{FailureKind, Listed, Observation};
+use crate::facts::{FailureKind, Observation};
 
 /// An object that is applied.
 fn applied(kind: &str, name: &str) -> Value {
@@ -55,7 +54,7 @@ fn handover(case: &mut Case) {
     case.run = Some(RunContext::default());
 }
 
-type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+const TABLE: Table = Table(&GATE, flux);
 
 const HEALTHY: &[Row] = &[
     ("all applied", |_| {}, start, Status::Pass, Reason::Passed, "all 3 objects of Flux are applied"),
@@ -202,22 +201,12 @@ const SICK: &[Row] = &[
     ),
 ];
 
-fn case_of(row: &Row) -> Case {
-    let mut world = flux();
-    (row.1)(&mut world);
-    let mut case = world.case();
-    (row.2)(&mut case);
-    case
-}
-
 #[test]
 fn objects_are_judged_by_how_they_stand() {
+    TABLE.check(HEALTHY.iter().chain(SICK));
     for row in HEALTHY.iter().chain(SICK) {
-        let (name, .., status, reason, message) = row;
-        let finding = case_of(row).ask(&GATE);
-        assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {finding:?}");
-        assert!(finding.message.contains(message), "{name}: {}", finding.message);
-        let by_default = GATE.ask(&case_of(row).input()).expect("asked");
+        let name = row.0;
+        let by_default = GATE.ask(&TABLE.case(row).input()).expect("asked");
         assert!(!by_default.stops(), "{name}: by default it stops nobody");
     }
 }
@@ -227,28 +216,15 @@ const ALLOWED: &[(&str, &str)] = &[("status.conditions.1 deleted", "it is not st
 
 #[test]
 fn no_gap_makes_a_failing_object_fine() {
-    let (mut fine, mut used) = (Vec::new(), BTreeSet::new());
-    for row in SICK {
-        let mut world = flux();
-        (row.1)(&mut world);
-        for left in survivors(&GATE, &world, row.2) {
-            match ALLOWED.iter().position(|(end, _)| left.ends_with(end)) {
-                Some(index) => drop(used.insert(index)),
-                None => fine.push(format!("{}: {left}", row.0)),
-            }
-        }
-    }
-    assert!(fine.is_empty(), "{}", fine.join("\n"));
-    let unused = ALLOWED.iter().enumerate().filter(|(index, _)| !used.contains(index)).map(|(_, (end, _))| *end);
-    assert_eq!(unused.collect::<Vec<_>>(), Vec::<&str>::new(), "allowed in vain");
+    assert_exactly_allowed(&TABLE.survivors(SICK), ALLOWED);
 }
 
 #[test]
 fn what_was_so_at_the_start_only_warns_afterwards() {
     for moment in [Moment::Verify, Moment::Settle] {
         let row = &SICK[0];
-        let then = case_of(row).ask(&GATE);
-        let mut case = case_of(row);
+        let then = TABLE.case(row).ask(&GATE);
+        let mut case = TABLE.case(row);
         case.moment = moment;
         case.run = Some(RunContext { baseline: vec![then], ..RunContext::default() });
         assert_eq!(case.ask(&GATE).status, Status::Warn, "{moment}");
@@ -274,9 +250,6 @@ fn it_is_asked_when_the_settings_say_so() {
 
 #[test]
 fn what_was_not_read_is_unknown() {
-    fn failed<T>(kind: FailureKind) -> Listed<T> {
-        Observation::Failed { kind, detail: "storage is (re)initializing".to_owned(), at: now() }
-    }
     for kind in FailureKind::ALL {
         let mut case = flux().case();
         case.facts.flux_kustomizations = failed(*kind);

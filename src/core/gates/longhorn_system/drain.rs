@@ -3,7 +3,7 @@
 //! It lifts the budget of an instance manager when the node is cordoned, no engine is left there, and its
 //! `node-drain-policy` is content with the replicas there (longhorn-manager, `canDeleteInstanceManagerPDB`).
 
-use super::super::longhorn_settings::{DrainPolicy, Setting};
+use super::super::support::longhorn_settings::{DrainPolicy, Setting};
 use super::system::{Part, Problem, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
 use crate::facts::longhorn::{Node, Replica, Volume};

@@ -1,6 +1,6 @@
 //! Instance managers: running where they must, and none that keeps its budget for ever.
 
-use super::super::longhorn_settings::Setting;
+use super::super::support::longhorn_settings::Setting;
 use super::system::{Part, Problem, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
 use crate::facts::longhorn::InstanceManager;

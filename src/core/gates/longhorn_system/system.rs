@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::super::longhorn_settings::LonghornSettings;
-use super::super::nodes::others;
-use super::super::storage::{List, NodeIndex, required};
+use super::super::support::longhorn_settings::LonghornSettings;
+use super::super::support::nodes::others;
+use super::super::support::storage::{List, NodeIndex, required};
 use super::super::{Draft, GateInput, Read};
 use crate::api::{Evidence, Moment, Reason, SourceId, Status};
 use crate::facts::longhorn::{Attachment, Engine, InstanceManager, Node, Replica, Volume};

@@ -7,13 +7,14 @@ use serde_json::{Value, json};
 
 use super::super::RunContext;
 use super::super::testing::longhorn::{instance_manager, longhorn_attachment, longhorn_node};
-use super::super::testing::{Case, World, ago, longhorn_replica, longhorn_setting, now, sentence, survivors};
+use super::super::testing::table::{Row, Table, assert_allowed};
+use super::super::testing::{Case, World, ago, longhorn_replica, longhorn_setting, now};
 use super::GATE;
 use crate::api::{Finding, Moment, Reason, SourceId, Status, Strategy};
 use crate::facts::{FailureKind, Listed, Observation};
 
 /// Name, what is bent in the cluster and in the question, and the answer.
-type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+const TABLE: Table = Table(&GATE, || World::healthy().with_longhorn());
 
 const DRAINABLE: &str = "all 3 Longhorn nodes are Ready, with what a drain of worker2 needs of them";
 const WHOLE: &str = "all 3 Longhorn nodes are Ready, with their instance managers and disks";
@@ -87,26 +88,9 @@ fn share(world: &mut World, state: &str) {
     volume(world, "pvc-b")["status"]["shareState"] = json!(state);
 }
 
-fn ask(row: &Row) -> Finding {
-    case(row).ask(&GATE)
-}
-
-fn case(row: &Row) -> Case {
-    let mut world = World::healthy().with_longhorn();
-    (row.1)(&mut world);
-    let mut case = world.case();
-    (row.2)(&mut case);
-    case
-}
-
 #[test]
 fn the_table() {
-    for row in rows::all() {
-        let (name, _, _, status, reason, message) = row;
-        let finding = ask(&row);
-        assert_eq!((finding.status, finding.reason), (status, reason), "{name}: {finding:?}");
-        assert_eq!(sentence(&finding), message, "{name}");
-    }
+    TABLE.check_exact(&rows::all());
 }
 
 #[test]
@@ -141,23 +125,10 @@ const ALLOWED: &[(&str, &str)] = &[
 
 #[test]
 fn no_gap_makes_a_blocking_cluster_fine() {
-    let (mut fine, mut needed) = (Vec::new(), std::collections::BTreeSet::new());
-    for row in
-        rows::all().iter().filter(|row| row.3 == Status::Block).step_by(if crate::sample::IS_FULL { 1 } else { 5 })
-    {
-        let mut world = World::healthy().with_longhorn();
-        (row.1)(&mut world);
-        for left in survivors(&GATE, &world, row.2) {
-            match ALLOWED.iter().find(|(end, _)| left.ends_with(end)) {
-                Some((end, _)) => drop(needed.insert(*end)),
-                None => fine.push(format!("{}: {left}", row.0)),
-            }
-        }
-    }
-    assert!(fine.is_empty(), "{}", fine.join("\n"));
-    for (end, _) in ALLOWED.iter().filter(|_| crate::sample::IS_FULL) {
-        assert!(needed.contains(end), "{end} is allowed and stops all the same");
-    }
+    let rows = rows::all();
+    let blocking = rows.iter().filter(|row| row.3 == Status::Block).step_by(if crate::sample::IS_FULL { 1 } else { 5 });
+    let unused = assert_allowed(&TABLE.survivors(blocking), ALLOWED);
+    assert!(unused.is_empty() || !crate::sample::IS_FULL, "allowed, but no such mutation passes: {unused:?}");
 }
 
 #[test]

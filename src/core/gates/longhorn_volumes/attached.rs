@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 
-use super::super::longhorn_settings::DrainPolicy;
-use super::super::storage::NodeIndex;
+use super::super::support::longhorn_settings::DrainPolicy;
+use super::super::support::storage::NodeIndex;
 use super::view::{Copy, Problem, View, places};
 use super::volume::on_gone_nodes;
 use crate::api::{Evidence, Heals, Moment, Outlook, Reason, Status, Strategy};

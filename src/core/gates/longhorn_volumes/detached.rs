@@ -1,6 +1,6 @@
 //! A detached volume: always "unknown" to Longhorn; only its replicas tell the truth.
 
-use super::super::longhorn_settings::DrainPolicy;
+use super::super::support::longhorn_settings::DrainPolicy;
 use super::attached::{refused_drain, to_be_moved};
 use super::view::{Copy, Problem, View, places};
 use super::volume::on_gone_nodes;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::super::GateInput;
-use super::super::longhorn_settings::LonghornSettings;
+use super::super::support::longhorn_settings::LonghornSettings;
 use super::{List, NodeIndex};
 use crate::api::{Evidence, Heals, Moment, Outlook, Reason, Status};
 use crate::facts::VolumeAttachment;

@@ -1,6 +1,6 @@
 //! The verdict on one volume: its state, what is at work on it, and then by whether it is attached.
 
-use super::super::storage::NodeIndex;
+use super::super::support::storage::NodeIndex;
 use super::view::{Copy, Problem, View, places};
 use super::{attached, detached};
 use crate::api::{Moment, Reason, Status};

@@ -6,8 +6,9 @@ use jiff::Timestamp;
 
 use crate::api::{Evidence, GateId, Moment, Reason, Status};
 use crate::facts::{CiliumNode, Condition, DaemonSet, Node, Pod};
-use crate::gates::reading::was_failing;
-use crate::gates::{Draft, GateInput, nodes};
+use crate::gates::support::nodes;
+use crate::gates::support::reading::was_failing;
+use crate::gates::{Draft, GateInput};
 use crate::network::Plugin;
 
 /// How long the agent of the node that came back must have been Ready, in seconds (cilium#29405).

@@ -1,15 +1,14 @@
 //! The table of gate `network-agent`.
 
-use std::collections::BTreeSet;
-
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 
 use super::super::RunContext;
-use super::super::testing::{Case, NODES, World, ago, now, survivors};
+use super::super::testing::table::{RowWithWorld as Row, Table, assert_exactly_allowed, failed};
+use super::super::testing::{Case, NODES, World, ago, now};
 use super::GATE;
 use crate::api::{Moment, Reason, SourceId, Status};
-use crate::facts::{FailureKind, Listed, Observation};
+use crate::facts::{FailureKind, Observation};
 
 /// A DaemonSet of agents on every node, rolled out.
 fn daemon_set(name: &str, label: (&str, &str)) -> Value {
@@ -129,7 +128,7 @@ fn two_may_fail(case: &mut Case) {
     case.settings.limits.max_unavailable = 2;
 }
 
-type Row = (&'static str, fn() -> World, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+const TABLE: Table = Table(&GATE, cilium);
 
 const PASS: Status = Status::Pass;
 const WARN: Status = Status::Warn;
@@ -528,22 +527,9 @@ const UNKNOWN: &[Row] = &[
     ),
 ];
 
-fn case_of(row: &Row) -> Case {
-    let mut world = row.1();
-    (row.2)(&mut world);
-    let mut case = world.case();
-    (row.3)(&mut case);
-    case
-}
-
 #[test]
 fn agents_are_judged_by_what_the_moment_needs() {
-    for row in HEALTHY.iter().chain(SICK).chain(UNKNOWN) {
-        let (name, .., status, reason, message) = row;
-        let finding = case_of(row).ask(&GATE);
-        assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {finding:?}");
-        assert!(finding.message.contains(message), "{name}: {}", finding.message);
-    }
+    TABLE.check(HEALTHY.iter().chain(SICK).chain(UNKNOWN));
 }
 
 /// What may go without a stop: the end of what was done, and why that is right.
@@ -568,23 +554,9 @@ fn is_another_gates(left: &str) -> bool {
 
 #[test]
 fn no_gap_makes_a_missing_agent_fine() {
-    let (mut fine, mut used) = (Vec::new(), BTreeSet::new());
-    for row in SICK {
-        let mut world = row.1();
-        (row.2)(&mut world);
-        for left in survivors(&GATE, &world, row.3) {
-            if is_another_gates(&left) {
-                continue;
-            }
-            match ALLOWED.iter().position(|(end, _)| left.ends_with(end)) {
-                Some(index) => drop(used.insert(index)),
-                None => fine.push(format!("{}: {left}", row.0)),
-            }
-        }
-    }
-    assert!(fine.is_empty(), "{}", fine.join("\n"));
-    let unused = ALLOWED.iter().enumerate().filter(|(index, _)| !used.contains(index)).map(|(_, (end, _))| *end);
-    assert_eq!(unused.collect::<Vec<_>>(), Vec::<&str>::new(), "allowed in vain");
+    let mut survivors = TABLE.survivors(SICK);
+    survivors.retain(|(_, mutation)| !is_another_gates(mutation));
+    assert_exactly_allowed(&survivors, ALLOWED);
 }
 
 #[test]
@@ -615,9 +587,6 @@ fn what_was_so_at_the_start_holds_nobody() {
 
 #[test]
 fn what_was_not_read_is_unknown() {
-    fn failed<T>(kind: FailureKind) -> Listed<T> {
-        Observation::Failed { kind, detail: "storage is (re)initializing".to_owned(), at: now() }
-    }
     for kind in FailureKind::ALL {
         let mut case = cilium().case();
         case.facts.network_agent_pods = failed(*kind);

@@ -6,7 +6,7 @@ use super::GATE;
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, Status};
 use crate::facts::{FailureKind, Observation};
 use crate::gates::RunContext;
-use crate::gates::mutation;
+use crate::gates::testing::mutation;
 use crate::gates::testing::{Case, ago, good, known, node, node_lease, now};
 
 /// Bends `worker3` (or another) of three nodes; `workers` are no control-plane nodes.

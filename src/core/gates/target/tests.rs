@@ -7,7 +7,7 @@ use crate::api::{Moment, Reason, Status, Trigger};
 use crate::config::Scope;
 use crate::facts::{FailureKind, Observation};
 use crate::gates::RunContext;
-use crate::gates::mutation;
+use crate::gates::testing::mutation;
 use crate::gates::testing::{Case, NODES, good, known, node, node_lease, now};
 
 fn run() -> RunContext {

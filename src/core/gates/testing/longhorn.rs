@@ -2,28 +2,8 @@
 
 use serde_json::{Value, json};
 
-use super::{LonghornDocuments, NODES, World, ago, known};
+use super::{LonghornDocuments, NODES, World, ago};
 use crate::api::SourceId;
-use crate::facts::Facts;
-
-/// Puts documents in the place of one list.
-pub(super) fn list_anew(facts: &mut Facts, source: SourceId, documents: &[Value]) {
-    match source {
-        SourceId::LonghornNodes => facts.longhorn_nodes = known(documents),
-        SourceId::LonghornInstanceManagers => facts.longhorn_instance_managers = known(documents),
-        SourceId::LonghornAttachments => facts.longhorn_attachments = known(documents),
-        SourceId::VeleroBackups => facts.velero_backups = known(documents),
-        SourceId::VeleroRestores => facts.velero_restores = known(documents),
-        SourceId::LonghornBackups => facts.longhorn_backups = known(documents),
-        SourceId::LonghornSystemBackups => facts.longhorn_system_backups = known(documents),
-        SourceId::LonghornSystemRestores => facts.longhorn_system_restores = known(documents),
-        SourceId::CnpgBackups => facts.cnpg_backups = known(documents),
-        SourceId::VirtualMachineInstances => facts.virtual_machine_instances = known(documents),
-        SourceId::VirtualMachineMigrations => facts.virtual_machine_migrations = known(documents),
-        SourceId::KubeVirts => facts.kubevirts = known(documents),
-        other => unreachable!("{other} has no documents"),
-    }
-}
 
 fn longhorn(kind: &str, name: &str, spec: &Value, status: &Value) -> Value {
     json!({

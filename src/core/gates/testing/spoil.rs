@@ -2,10 +2,11 @@
 
 use serde_json::Value;
 
-use super::{Case, World, alerts, known, longhorn};
+use super::mutation;
+use super::{Case, World, alerts, known};
 use crate::api::{SourceId, Status};
-use crate::facts::Facts;
-use crate::gates::{GateSpec, mutation};
+use crate::facts::{Facts, ListVisitor, Listed, LiveRead, Source, SourceSpec, spec_of};
+use crate::gates::GateSpec;
 
 /// [`mutation::mutations`] with the paths as findings write them: `spec.replicas nulled`.
 pub(crate) fn mutations(document: &Value) -> Vec<(String, Value)> {
@@ -43,51 +44,18 @@ pub(crate) fn survivors(gate: &GateSpec, world: &World, shape: impl FnOnce(&mut 
 
 /// Puts documents in the place of one list.
 fn list_anew(facts: &mut Facts, source: SourceId, documents: &[Value]) {
+    struct Replace<'d>(SourceId, &'d [Value]);
+    impl<'a> ListVisitor<'a> for Replace<'_> {
+        fn visit<S: Source>(&mut self, spec: &SourceSpec, _: LiveRead, listed: &'a mut Listed<S>) {
+            if spec.id == self.0 {
+                *listed = known(self.1);
+            }
+        }
+    }
     match source {
-        SourceId::Nodes => facts.nodes = known(documents),
-        SourceId::Leases => facts.leases = known(documents),
-        SourceId::DaemonSets => facts.daemon_sets = known(documents),
-        SourceId::Services => facts.services = known(documents),
-        SourceId::EndpointSlices => facts.endpoint_slices = known(documents),
-        SourceId::DnsPods => facts.dns_pods = known(documents),
-        SourceId::TargetPods => facts.target_pods = known(documents),
-        SourceId::ActionPods => facts.action_pods = known(documents),
-        SourceId::CanaryPods => facts.canary_pods = known(documents),
-        SourceId::UnscheduledPods => facts.unscheduled_pods = known(documents),
-        SourceId::OwnPods => facts.own_pods = known(documents),
-        SourceId::KuredPods => facts.kured_pods = known(documents),
-        SourceId::Deployments => facts.deployments = known(documents),
-        SourceId::StatefulSets => facts.stateful_sets = known(documents),
-        SourceId::ReplicaSets => facts.replica_sets = known(documents),
-        SourceId::HorizontalPodAutoscalers => facts.horizontal_pod_autoscalers = known(documents),
-        SourceId::PodDisruptionBudgets => facts.pod_disruption_budgets = known(documents),
-        SourceId::LonghornVolumes => facts.longhorn_volumes = known(documents),
-        SourceId::LonghornReplicas => facts.longhorn_replicas = known(documents),
-        SourceId::LonghornEngines => facts.longhorn_engines = known(documents),
-        SourceId::LonghornSettings => facts.longhorn_settings = known(documents),
-        SourceId::CnpgClusters => facts.cnpg_clusters = known(documents),
-        SourceId::CnpgPods => facts.cnpg_pods = known(documents),
-        SourceId::PersistentVolumes => facts.persistent_volumes = known(documents),
-        SourceId::ValidatingWebhooks => facts.validating_webhooks = known(documents),
-        SourceId::MutatingWebhooks => facts.mutating_webhooks = known(documents),
-        SourceId::WebhookEndpoints => facts.webhook_endpoints = known(documents),
-        SourceId::OtherPods => facts.other_pods = known(documents),
-        SourceId::DatabasePods => facts.database_pods = known(documents),
-        SourceId::StaticPods => facts.static_pods = known(documents),
-        SourceId::ControlPlanePods => facts.control_plane_pods = known(documents),
-        SourceId::WorkloadPods => facts.workload_pods = known(documents),
-        SourceId::NetworkAgentPods => facts.network_agent_pods = known(documents),
-        SourceId::CiliumNodes => facts.cilium_nodes = known(documents),
-        SourceId::UpgradePlans => facts.upgrade_plans = known(documents),
-        SourceId::Jobs => facts.jobs = known(documents),
-        SourceId::FluxKustomizations => facts.flux_kustomizations = known(documents),
-        SourceId::FluxHelmReleases => facts.flux_helm_releases = known(documents),
         SourceId::Alerts => facts.alerts = alerts(documents),
-        SourceId::VolumeAttachments => facts.volume_attachments = known(documents),
-        SourceId::ConfigMaps => facts.config_maps = known(documents),
-        SourceId::Maintenances => facts.maintenances = known(documents),
-        SourceId::MaintenanceReports => facts.maintenance_reports = known(documents),
-        other => longhorn::list_anew(facts, other, documents),
+        _ if spec_of(source).is_some() => facts.visit_lists(&mut Replace(source, documents)),
+        other => unreachable!("{other} has no documents"),
     }
 }
 

@@ -1,14 +1,13 @@
 //! The table of gate `upgrades`.
 
-use std::collections::BTreeSet;
-
 use serde_json::{Value, json};
 
 use super::super::RunContext;
-use super::super::testing::{Case, World, ago, now, survivors};
+use super::super::testing::table::{Row, Table, assert_exactly_allowed, failed};
+use super::super::testing::{Case, World, ago, now};
 use super::GATE;
 use crate::api::{Moment, Reason, SourceId, Status};
-use crate::facts::{FailureKind, Listed, Observation, upgrade};
+use crate::facts::{FailureKind, Observation};
 
 /// A plan that has brought every node to its version.
 fn plan(name: &str) -> Value {
@@ -86,7 +85,7 @@ fn handover(case: &mut Case) {
     case.run = Some(RunContext::default());
 }
 
-type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+const TABLE: Table = Table(&GATE, at_rest);
 
 const HEALTHY: &[Row] = &[
     (
@@ -326,29 +325,16 @@ const UNKNOWN: &[Row] = &[
     ),
 ];
 
-fn case_of(row: &Row) -> Case {
-    let mut world = at_rest();
-    (row.1)(&mut world);
-    let mut case = world.case();
-    (row.2)(&mut case);
-    case
-}
-
 #[test]
 fn plans_and_jobs_are_judged_by_what_is_at_work() {
-    for row in HEALTHY.iter().chain(SICK).chain(UNKNOWN) {
-        let (name, .., status, reason, message) = row;
-        let finding = case_of(row).ask(&GATE);
-        assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {finding:?}");
-        assert!(finding.message.contains(message), "{name}: {}", finding.message);
-    }
+    TABLE.check(HEALTHY.iter().chain(SICK).chain(UNKNOWN));
 }
 
 #[test]
 fn it_is_told_since_when() {
     let since = |row: &str| {
         let row = SICK.iter().find(|one| one.0 == row).expect("a row");
-        case_of(row).ask(&GATE).since.map(|since| now().duration_since(since).as_secs())
+        TABLE.case(row).ask(&GATE).since.map(|since| now().duration_since(since).as_secs())
     };
     assert_eq!(since("B81: a plan is at work on another node"), Some(300), "of condition Complete");
     assert_eq!(since("a chart is being installed"), Some(600), "of the Job's start");
@@ -365,27 +351,11 @@ const ALLOWED: &[(&str, &str)] = &[
 
 #[test]
 fn no_gap_makes_an_upgrade_at_work_fine() {
-    let (mut fine, mut used) = (Vec::new(), BTreeSet::new());
-    for row in SICK {
-        let mut world = at_rest();
-        (row.1)(&mut world);
-        for left in survivors(&GATE, &world, row.2) {
-            match ALLOWED.iter().position(|(end, _)| left.ends_with(end)) {
-                Some(index) => drop(used.insert(index)),
-                None => fine.push(format!("{}: {left}", row.0)),
-            }
-        }
-    }
-    assert!(fine.is_empty(), "{}", fine.join("\n"));
-    let unused = ALLOWED.iter().enumerate().filter(|(index, _)| !used.contains(index)).map(|(_, (end, _))| *end);
-    assert_eq!(unused.collect::<Vec<_>>(), Vec::<&str>::new(), "allowed in vain");
+    assert_exactly_allowed(&TABLE.survivors(SICK), ALLOWED);
 }
 
 #[test]
 fn what_was_not_read_is_unknown() {
-    fn failed<T>(kind: FailureKind) -> Listed<T> {
-        Observation::Failed { kind, detail: "storage is (re)initializing".to_owned(), at: now() }
-    }
     for kind in FailureKind::ALL {
         let mut case = at_rest().case();
         case.facts.upgrade_plans = failed(*kind);
@@ -398,7 +368,7 @@ fn what_was_not_read_is_unknown() {
     let mut world = at_rest();
     run(&mut world, "helm-install-traefik");
     let mut case = world.case();
-    case.facts.upgrade_plans = failed::<upgrade::Plan>(FailureKind::Forbidden);
+    case.facts.upgrade_plans = failed(FailureKind::Forbidden);
     assert_eq!(case.ask(&GATE).reason, Reason::HelmJobRunning);
 }
 

@@ -3,10 +3,11 @@
 use serde_json::{Value, json};
 
 use super::super::RunContext;
-use super::super::testing::{Case, NODES, World, ago, now, survivors};
+use super::super::testing::table::{Row, Table, assert_exactly_allowed, failed};
+use super::super::testing::{Case, NODES, World, ago, now};
 use super::GATE;
-use crate::api::{Finding, Moment, Reason, SourceId, Status, Strategy};
-use crate::facts::{FailureKind, Listed, Observation};
+use crate::api::{Moment, Reason, SourceId, Status, Strategy};
+use crate::facts::{FailureKind, Observation};
 
 fn object(kind: &str, name: &str, spec: &Value, status: &Value) -> Value {
     json!({
@@ -75,7 +76,7 @@ fn handover(case: &mut Case) {
     case.run = Some(RunContext::default());
 }
 
-type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+const TABLE: Table = Table(&GATE, kubevirt);
 const PASS: Status = Status::Pass;
 const WARN: Status = Status::Warn;
 const BLOCK: Status = Status::Block;
@@ -336,20 +337,9 @@ fn world(bend: fn(&mut World)) -> World {
     world
 }
 
-fn ask(row: &Row) -> Finding {
-    let mut case = world(row.1).case();
-    (row.2)(&mut case);
-    case.ask(&GATE)
-}
-
 #[test]
 fn machines_move_stop_or_are_waited_for() {
-    for row in HEALTHY.iter().chain(SICK) {
-        let (name, _, _, status, reason, message) = row;
-        let finding = ask(row);
-        assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {finding:?}");
-        assert!(finding.message.contains(message), "{name}: {}", finding.message);
-    }
+    TABLE.check(HEALTHY.iter().chain(SICK));
     for reason in GATE.reasons {
         assert!(SICK.iter().any(|row| row.4 == *reason), "{reason}");
     }
@@ -377,26 +367,11 @@ const ALLOWED: &[(&str, &str)] = &[
 
 #[test]
 fn no_gap_makes_a_blocking_cluster_fine() {
-    let (mut fine, mut needed) = (Vec::new(), std::collections::BTreeSet::new());
-    for row in SICK.iter().filter(|row| row.3 == BLOCK) {
-        for left in survivors(&GATE, &world(row.1), row.2) {
-            match ALLOWED.iter().find(|(end, _)| left.ends_with(end)) {
-                Some((end, _)) => drop(needed.insert(*end)),
-                None => fine.push(format!("{}: {left}", row.0)),
-            }
-        }
-    }
-    assert!(fine.is_empty(), "{}", fine.join("\n"));
-    for (end, _) in ALLOWED {
-        assert!(needed.contains(end), "{end} is allowed and stops all the same");
-    }
+    assert_exactly_allowed(&TABLE.survivors(SICK.iter().filter(|row| row.3 == BLOCK)), ALLOWED);
 }
 
 #[test]
 fn what_is_installed_and_cannot_be_read_is_unknown() {
-    fn failed<T>(kind: FailureKind) -> Listed<T> {
-        Observation::Failed { kind, detail: "storage is (re)initializing".to_owned(), at: now() }
-    }
     type Bend = fn(&mut Case, FailureKind);
     const ROWS: &[(&str, Bend)] = &[
         ("machines", |c, kind| c.facts.virtual_machine_instances = failed(kind)),

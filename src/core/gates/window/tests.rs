@@ -353,7 +353,7 @@ fn a_window_that_is_full_does_not_empty_itself_because_a_record_is_odd() {
         "/status/window/opening deleted",
         "/status/window/opening nulled",
     ];
-    super::super::mutation::check(&record, &allowed, ask);
+    super::super::testing::mutation::check(&record, &allowed, ask);
 }
 
 #[test]

@@ -5,7 +5,7 @@ mod tests;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::super::reading::required;
+use super::super::support::reading::required;
 use super::super::{Draft, GateInput};
 use super::room;
 use crate::api::{Evidence, GateId, Reason, SourceId, Status, names};

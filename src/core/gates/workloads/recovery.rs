@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use crate::api::record::WorkloadRecord;
 use crate::api::{Evidence, GateId, Reason, SourceId};
 use crate::facts::{Metadata, Pod, ReplicaSet};
-use crate::gates::listing::built_in;
+use crate::gates::support::listing::built_in;
 use crate::gates::{Draft, GateInput};
 use crate::text::excerpt;
 

@@ -3,8 +3,9 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
-use super::super::follow_up::{is_small, needs_room};
-use super::super::{Draft, GateInput, nodes};
+use super::super::support::follow_up::{is_small, needs_room};
+use super::super::support::nodes;
+use super::super::{Draft, GateInput};
 use super::meanwhile::glance;
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{Demand, Node, Pod, Resources, Taint};

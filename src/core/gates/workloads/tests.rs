@@ -3,7 +3,8 @@
 use serde_json::json;
 
 use super::super::RunContext;
-use super::super::drain::testing::{daemon, daemon_set, pod};
+use super::super::support::drain::testing::{daemon, daemon_set, pod};
+use super::super::testing::table::{Row, Table};
 use super::super::testing::{Case, World, survivors};
 use super::{GATE, daemon_sets_of};
 use crate::api::{Action, Moment, Reason, SourceId, Status, Strategy};
@@ -39,7 +40,9 @@ fn by_kured(case: &mut Case) {
     case.run = Some(RunContext { action: Some(Action::Kured), ..RunContext::default() });
 }
 
-type Row = (&'static str, fn(&mut World), fn(&mut Case), Status, Reason, &'static str);
+fn check(rows: &[Row]) {
+    Table(&GATE, world).check(rows);
+}
 
 fn same(_: &mut World) {}
 fn start(_: &mut Case) {}
@@ -48,18 +51,6 @@ fn handover(case: &mut Case) {
 }
 fn verify(case: &mut Case) {
     at(case, Moment::Verify);
-}
-
-fn check(rows: &[Row]) {
-    for (name, bend, shape, status, reason, message) in rows {
-        let mut world = world();
-        bend(&mut world);
-        let mut case = world.case();
-        shape(&mut case);
-        let finding = case.ask(&GATE);
-        assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {finding:?}");
-        assert!(finding.message.contains(message), "{name}: {}", finding.message);
-    }
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use super::*;
 use crate::facts::{Facts, Item, Listed, Observation, Source};
-use crate::gates::mutation::mutations;
+use crate::gates::testing::mutation::mutations;
 
 /// What may go without a stop: the row, how what was done ends, and why that is right.
 const ALLOWED: &[(&str, &[&str], &str)] = &[

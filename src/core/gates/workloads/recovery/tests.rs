@@ -6,7 +6,7 @@ use super::*;
 use crate::api::SourceId::{ReplicaSets, StatefulSets, TargetPods, WorkloadPods};
 use crate::api::{Moment, Status};
 use crate::facts::Observation;
-use crate::gates::drain::testing::pod;
+use crate::gates::support::drain::testing::pod;
 use crate::gates::testing::{Case, World, ago, known};
 use crate::gates::workloads::GATE;
 
@@ -145,6 +145,6 @@ fn no_other_node_starts_whatever_the_limit() {
 fn a_large_cluster_is_listed_only_in_the_affected_namespaces() {
     let mut case = beside_an_unsettled_run();
     case.settings.workloads.capacity_max_nodes = 2;
-    let selections = crate::gates::follow_up::selections(WorkloadPods, &case.facts, &case.settings);
+    let selections = crate::gates::support::follow_up::selections(WorkloadPods, &case.facts, &case.settings);
     assert_eq!(selections, ["media", "shop"].map(|namespace| (namespace.to_owned(), String::new())));
 }

@@ -3,20 +3,21 @@
 //! An endpoint counts if it is ready, not terminating, and on a node that is Ready with a fresh Lease: the endpoint
 //! of a dead node stays ready until the node is marked (up to 50 s).
 
-pub(super) mod sight;
+pub(crate) mod sight;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::listing::{Listing, built_in};
-use super::{Draft, GateInput, nodes};
+use super::nodes;
 use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status};
 use crate::facts::{Deployment, EndpointSlice, Lease, Metadata, Node, Pod, Service, TriState};
+use crate::gates::{Draft, GateInput};
 use crate::mutant;
 
 /// One ready endpoint, once for both address families.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) struct DnsEndpoint {
+pub(crate) struct DnsEndpoint {
     /// The pod's name, or its address where it is no pod.
     pub name: String,
     /// Where it is, and whether it counts there.
@@ -25,7 +26,7 @@ pub(super) struct DnsEndpoint {
 
 /// Where an endpoint is.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Place {
+pub(crate) enum Place {
     /// On this node, which is Ready with a fresh Lease: it counts.
     On(String),
     /// It does not count, and why.
@@ -36,7 +37,7 @@ pub(super) enum Place {
 
 /// All that is known of who answers DNS.
 #[derive(Debug)]
-pub(super) struct Dns<'a> {
+pub(crate) struct Dns<'a> {
     /// For sentences: `Service kube-system/kube-dns`, or the pods where there is no Service.
     pub backend: String,
     /// Ready endpoints, and those that were left out with the reason why.
@@ -58,7 +59,7 @@ struct Found<'a> {
 }
 
 /// Reads who answers DNS. None if that cannot be told, or nobody does: the draft holds the unknown or the block.
-pub(super) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Dns<'a>> {
+pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Dns<'a>> {
     let services = services(draft, input);
     let nodes = built_in(draft, SourceId::Nodes, &input.facts.nodes);
     let leases = built_in(draft, SourceId::Leases, &input.facts.leases);
@@ -115,7 +116,7 @@ fn ready_dns_endpoints(input: &GateInput<'_>) -> Option<usize> {
 }
 
 /// The DNS Services. More than one is common: NodeLocal DNSCache adds `kube-dns-upstream` over the same pods.
-pub(super) fn services<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Service>> {
+pub(crate) fn services<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Service>> {
     let mut services = built_in(draft, SourceId::Services, &input.facts.services)?.within(
         draft,
         "Service",
@@ -127,7 +128,7 @@ pub(super) fn services<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> O
 }
 
 /// The Deployments behind the DNS Services; behind the DNS label where there is no Service, or one without selector.
-pub(super) fn deployments<'a>(
+pub(crate) fn deployments<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
     services: &Listing<'a, Service>,
@@ -301,7 +302,7 @@ fn place_on(input: &GateInput<'_>, name: &str, nodes: &Listing<'_, Node>, leases
 
 impl Dns<'_> {
     /// The nodes of the endpoints that count, one entry for each endpoint.
-    pub(super) fn places(&self) -> impl Iterator<Item = &str> {
+    pub(crate) fn places(&self) -> impl Iterator<Item = &str> {
         self.endpoints.iter().filter_map(|endpoint| match &endpoint.place {
             Place::On(node) => Some(node.as_str()),
             Place::Out(_) | Place::Doubtful(_) => None,
@@ -309,12 +310,12 @@ impl Dns<'_> {
     }
 
     /// How many endpoints might count.
-    pub(super) fn doubtful(&self) -> usize {
+    pub(crate) fn doubtful(&self) -> usize {
         self.endpoints.iter().filter(|endpoint| matches!(endpoint.place, Place::Doubtful(_))).count()
     }
 
     /// All endpoints in words: `coredns-a on worker1, coredns-b not counted (not ready)`.
-    pub(super) fn told(&self) -> String {
+    pub(crate) fn told(&self) -> String {
         let one = |endpoint: &DnsEndpoint| match &endpoint.place {
             Place::On(node) => format!("{} on {node}", endpoint.name),
             Place::Out(why) | Place::Doubtful(why) => format!("{} not counted ({why})", endpoint.name),
@@ -329,7 +330,7 @@ impl Dns<'_> {
     }
 
     /// Reports that there are fewer than wanted: a block where that is certain, else an unknown.
-    pub(super) fn lacking(&self, draft: &mut Draft<'_>, counted: usize, wanted: usize, lack: Lack) {
+    pub(crate) fn lacking(&self, draft: &mut Draft<'_>, counted: usize, wanted: usize, lack: Lack) {
         let evidence = Evidence::new(&self.backend, lack.field, counted.to_string(), format!(">= {wanted}"));
         if counted + self.doubtful() >= wanted {
             let message = format!("{}, and {} cannot be placed: {}", lack.message, self.doubtful(), self.told());
@@ -342,7 +343,7 @@ impl Dns<'_> {
 }
 
 /// What is lacking, in words.
-pub(super) struct Lack {
+pub(crate) struct Lack {
     /// The reason if it is certain.
     pub reason: Reason,
     /// The field of the evidence.
@@ -353,7 +354,7 @@ pub(super) struct Lack {
 
 /// Settling asks for no worse than what was failing, or waived, at the start: an old shortage holds nobody. Only a
 /// finding with the same reason is comparable, and counts must not have fallen.
-pub(super) fn no_worse_than_baseline(input: &GateInput<'_>, finding: Finding) -> Finding {
+pub(crate) fn no_worse_than_baseline(input: &GateInput<'_>, finding: Finding) -> Finding {
     let settling = matches!(input.moment, Moment::Verify | Moment::Settle);
     let (Some(run), true, true) = (input.run, settling, finding.stops()) else { return finding };
     let covered = run.baseline.iter().any(|then| {
@@ -379,9 +380,9 @@ fn is_no_worse(then: &Evidence, now: &Evidence) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{Case, NODES, World, node_lease, now};
     use super::*;
     use crate::facts::{FailureKind, Observation};
+    use crate::gates::testing::{Case, NODES, World, node_lease, now};
     use serde_json::json;
 
     /// Name, what happens to the facts, the number for the record.

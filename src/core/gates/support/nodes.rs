@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::GateInput;
 use crate::api::Evidence;
 use crate::config::Settings;
 use crate::facts::{Lease, Node, TriState};
+use crate::gates::GateInput;
 
 /// Why a node is not ready, with its evidence; none for a ready one. Only `Ready` being `True` is ready: a node
 /// without the condition, or with `Unknown`, is not.
@@ -23,17 +23,17 @@ pub(crate) fn not_ready(node: &Node) -> Option<(String, Option<Timestamp>, Evide
 }
 
 /// Whether a node is known not to be Ready. Only that excuses what fails on it: a missing condition excuses nothing.
-pub(super) fn is_away(node: &Node) -> bool {
+pub(crate) fn is_away(node: &Node) -> bool {
     node.condition("Ready").is_some_and(|ready| ready.status != TriState::True)
 }
 
 /// Whether the kubelet's Lease was renewed within the limit; a node without one counts as not renewed.
-pub(super) fn lease_is_fresh(input: &GateInput<'_>, leases: &[&Lease], node: &str) -> bool {
+pub(crate) fn lease_is_fresh(input: &GateInput<'_>, leases: &[&Lease], node: &str) -> bool {
     lease_age_seconds(input, leases, node).is_some_and(|age| age <= input.settings.limits.node_lease_max_age_seconds)
 }
 
 /// Seconds since the kubelet's Lease was renewed.
-pub(super) fn lease_age_seconds(input: &GateInput<'_>, leases: &[&Lease], node: &str) -> Option<i64> {
+pub(crate) fn lease_age_seconds(input: &GateInput<'_>, leases: &[&Lease], node: &str) -> Option<i64> {
     leases
         .iter()
         .find(|lease| lease.metadata.namespace == Lease::NODE_NAMESPACE && lease.metadata.name == node)

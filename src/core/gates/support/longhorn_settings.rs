@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use super::{Draft, GateInput, Read};
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{Item, Malformed};
+use crate::gates::{Draft, GateInput, Read};
 
 /// The settings by name. One that cannot be understood counts only where an answer depends on it.
 #[derive(Debug)]
-pub(super) struct LonghornSettings<'a> {
+pub(crate) struct LonghornSettings<'a> {
     /// None if they could not be read: the draft holds the unknown.
     values: Option<BTreeMap<&'a str, Result<&'a str, String>>>,
     /// One that does not tell its name: it may be any that is not among the values.
@@ -17,7 +17,7 @@ pub(super) struct LonghornSettings<'a> {
 
 /// What a setting says.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) enum Setting {
+pub(crate) enum Setting {
     /// This value.
     Is(String),
     /// Longhorn has no such setting (an older release).
@@ -28,7 +28,7 @@ pub(super) enum Setting {
 
 /// What Longhorn does with a node that is being drained (`node-drain-policy`).
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum DrainPolicy {
+pub(crate) enum DrainPolicy {
     /// Every replica needs another healthy one on a schedulable node.
     BlockIfLast,
     /// As above, but only replicas that run; those of detached volumes may stay.

@@ -1,20 +1,20 @@
 //! The target's pods as its drain sees them. Shared by the gates about them.
 
 use super::listing::{built_in, lacks};
-use super::{Draft, GateInput};
 use crate::api::{Evidence, Reason, SourceId};
 use crate::config::Settings;
 use crate::drain::{Question, View};
 use crate::facts::Pod;
+use crate::gates::{Draft, GateInput};
 
 /// What [`view`] needs to be read. Without the workloads behind the pods: all ReplicaSets of a large cluster, read at
 /// every look of a waiting run, would be a high price for a warning; `maint plan` reads them.
-pub(super) const READS: &[SourceId] =
+pub(crate) const READS: &[SourceId] =
     &[SourceId::Nodes, SourceId::TargetPods, SourceId::PodDisruptionBudgets, SourceId::DaemonSets];
 
 /// Looks at the target's pods. None, with the unknown in the draft, where they could not be read. maint's own pods
 /// that act on nodes are none of the drain's business.
-pub(super) fn view<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<View<'a>> {
+pub(crate) fn view<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<View<'a>> {
     for pod in built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?.items {
         if pod.metadata.namespace.is_empty() {
             lacks(draft, "Pod", &pod.metadata, "metadata.namespace", "a namespace");
@@ -46,11 +46,11 @@ pub(crate) fn acts_on_nodes(settings: &Settings, pod: &Pod) -> bool {
 }
 
 #[cfg(test)]
-pub(super) mod testing {
+pub(crate) mod testing {
     use serde_json::{Value, json};
 
     /// A Ready pod of a Deployment on `worker2`.
-    pub(in crate::gates) fn pod(name: &str) -> Value {
+    pub(crate) fn pod(name: &str) -> Value {
         json!({
             "metadata": {"name": name, "namespace": "shop", "uid": format!("uid-{name}"), "labels": {"app": "web"},
                 "ownerReferences": [{"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-1", "uid": "uid-web-1", "controller": true}]},
@@ -60,7 +60,7 @@ pub(super) mod testing {
     }
 
     /// The same of DaemonSet `agent`, as `with_kured` has its DaemonSets: by name.
-    pub(in crate::gates) fn daemon(name: &str, owner: &str) -> Value {
+    pub(crate) fn daemon(name: &str, owner: &str) -> Value {
         let mut pod = pod(name);
         pod["metadata"]["ownerReferences"] = json!([
             {"apiVersion": "apps/v1", "kind": "DaemonSet", "name": owner, "uid": format!("uid-{owner}"), "controller": true}
@@ -69,7 +69,7 @@ pub(super) mod testing {
     }
 
     /// A DaemonSet.
-    pub(in crate::gates) fn daemon_set(name: &str) -> Value {
+    pub(crate) fn daemon_set(name: &str) -> Value {
         json!({
             "metadata": {"name": name, "namespace": "shop", "uid": format!("uid-{name}")},
             "spec": {"template": {"spec": {"containers": [{"name": name, "image": "agent:1"}]}}},
@@ -78,7 +78,7 @@ pub(super) mod testing {
     }
 
     /// A budget over `app=web` that wants `desired` of `healthy` pods.
-    pub(in crate::gates) fn budget(name: &str, desired: i64, healthy: i64, expected: i64) -> Value {
+    pub(crate) fn budget(name: &str, desired: i64, healthy: i64, expected: i64) -> Value {
         json!({
             "metadata": {"name": name, "namespace": "shop", "uid": format!("uid-{name}"), "generation": 1},
             "spec": {"minAvailable": desired, "selector": {"matchLabels": {"app": "web"}}},

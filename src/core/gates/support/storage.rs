@@ -2,12 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Draft, GateInput, Read};
 use crate::api::{Evidence, GateId, Moment, Reason, SourceId};
 use crate::facts::{Item, Listed, Node, TriState};
+use crate::gates::{Draft, GateInput, Read};
 
 /// A list that must be there; `None` means that the draft holds the unknown.
-pub(super) fn required<'a, T>(
+pub(crate) fn required<'a, T>(
     draft: &mut Draft<'a>,
     source: SourceId,
     listed: &'a Listed<T>,
@@ -32,7 +32,7 @@ pub(super) fn required<'a, T>(
 
 /// What a source listed.
 #[derive(Debug)]
-pub(super) struct List<'a, T> {
+pub(crate) struct List<'a, T> {
     /// The items that could be decoded.
     pub items: Vec<&'a T>,
     /// Whether these are all: what follows from the *absence* of an object may only be told of a complete list.
@@ -41,7 +41,7 @@ pub(super) struct List<'a, T> {
 
 /// The nodes by name.
 #[derive(Debug)]
-pub(super) struct NodeIndex<'a> {
+pub(crate) struct NodeIndex<'a> {
     nodes: BTreeMap<&'a str, &'a Node>,
     unreadable: BTreeSet<&'a str>,
 }
@@ -84,7 +84,7 @@ impl<'a> NodeIndex<'a> {
 
 /// Whether the run's baseline has this very piece of evidence: it was so at the start, and was waived by a person or
 /// by a policy. At settle only "no worse than then" is asked.
-pub(super) fn known_at_start(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
+pub(crate) fn known_at_start(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
     input.moment == Moment::Settle
         && input.run.is_some_and(|run| {
             let mut findings = run.baseline.iter().filter(|finding| finding.gate == gate);

@@ -4,10 +4,10 @@
 
 use std::collections::BTreeSet;
 
-use super::etcd;
 use crate::api::{SourceId, names};
 use crate::config::Settings;
 use crate::facts::{Facts, MirrorPod, Pod, Resources};
+use crate::gates::control_plane::etcd;
 
 /// What to list of a source, once the target's pods, the nodes and the webhooks are read: namespaces and labels, each
 /// empty for all. Nothing where no gate will look at it.
@@ -46,7 +46,8 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::StaticPods => control_plane(),
         SourceId::ControlPlanePods if !facts.nodes.good().any(etcd::has_voter_condition) => control_plane(),
         SourceId::WorkloadPods => {
-            let on_target = pods().filter(|pod| super::recovery::is_replaced(pod)).map(|pod| &pod.metadata.namespace);
+            let on_target =
+                pods().filter(|pod| crate::gates::recovery::is_replaced(pod)).map(|pod| &pod.metadata.namespace);
             let recorded =
                 facts.maintenances.good().filter(|run| run.in_flight()).flat_map(|run| &run.workload_namespaces);
             on_target.chain(recorded).map(|namespace| (namespace.clone(), String::new())).collect()
@@ -57,12 +58,12 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
 }
 
 /// Whether the cluster is small enough for a list of all its pods.
-pub(super) fn is_small(facts: &Facts, settings: &Settings) -> bool {
+pub(crate) fn is_small(facts: &Facts, settings: &Settings) -> bool {
     facts.nodes.known().is_some_and(|nodes| nodes.len() <= settings.workloads.capacity_max_nodes)
 }
 
 /// Whether a pod would be made anew on another node, and may ask for something there.
-pub(super) fn needs_room(pod: &Pod) -> bool {
+pub(crate) fn needs_room(pod: &Pod) -> bool {
     let moves = pod.controller.is_some() && !pod.is_of("DaemonSet") && !pod.is_of("InstanceManager") && !pod.mirror;
     let runs = !pod.is_finished() && !pod.is_ending();
     moves && runs && pod.demand.as_ref().is_none_or(|demand| demand.requests != Resources::default())

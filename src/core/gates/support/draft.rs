@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 
-use super::GateInput;
 use crate::api::{Evidence, Finding, GateId, Heals, Outlook, Reason, SourceId, Status};
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
+use crate::gates::GateInput;
 use crate::matrix::time_for;
 use crate::mutant;
 
@@ -243,9 +243,9 @@ const DEFAULT_MAX_AGE_SECONDS: i64 = 60;
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::Case;
     use super::*;
     use crate::facts::Malformed;
+    use crate::gates::testing::Case;
 
     #[test]
     fn the_worst_problem_speaks_and_the_others_are_counted() {

@@ -9,7 +9,7 @@ use crate::api::names::LABEL_SERVICE_NAME;
 use crate::api::{GateId, Moment, SourceId, Strategy, Trigger};
 use crate::config::{Scope, Settings};
 use crate::facts::{EndpointSlice, Facts};
-use crate::gates::listing::built_in;
+use crate::gates::support::listing::built_in;
 use crate::gates::{Draft, GateInput};
 
 /// Who answers DNS, by one look.

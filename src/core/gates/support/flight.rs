@@ -4,15 +4,15 @@ use std::collections::BTreeSet;
 
 use super::listing::not_asked;
 use super::reading::may_be_a_dump;
-use super::{Draft, GateInput, Read};
 use crate::api::SourceId;
 use crate::api::names::ANNOTATION_OWNER;
 use crate::facts::Node;
+use crate::gates::{Draft, GateInput, Read};
 
 /// Names of the nodes that a run has or is about to take away: with a record in flight, or with our owner annotation,
 /// which is written in the same request as the cordon. None, with the unknown in the draft, where records cannot be
 /// read. A cluster without maint's kinds has none; a dump may not answer, and there the annotations must do.
-pub(super) fn nodes_in_flight<'a>(
+pub(crate) fn nodes_in_flight<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
     nodes: &[&'a Node],

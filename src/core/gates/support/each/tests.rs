@@ -3,10 +3,10 @@
 use serde_json::{Value, json};
 
 use super::super::drain::testing::{budget, daemon, daemon_set, pod};
-use super::super::testing::longhorn::{instance_manager, instance_manager_budget, longhorn_attachment, longhorn_node};
-use super::super::testing::*;
 use super::*;
 use crate::api::SourceId::{self, *};
+use crate::gates::testing::longhorn::{instance_manager, instance_manager_budget, longhorn_attachment, longhorn_node};
+use crate::gates::testing::*;
 use crate::matrix::{Cell, CellVerdict};
 
 /// Rows bend something at `w1`; the last two are the samples.

@@ -7,10 +7,11 @@
 
 use std::collections::BTreeSet;
 
+use super::nodes;
 use super::reading::required;
-use super::{Draft, GateInput, nodes};
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::Lease;
+use crate::gates::{Draft, GateInput};
 
 /// Seconds by which clocks may differ.
 const MOST_SKEW: i64 = 60;

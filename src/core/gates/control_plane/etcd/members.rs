@@ -3,8 +3,8 @@
 use super::CONDITION;
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{Distribution, Node, Pod};
-use crate::gates::listing::Listing;
-use crate::gates::reading::{mirror_pods, node_exists};
+use crate::gates::support::listing::Listing;
+use crate::gates::support::reading::{mirror_pods, node_exists};
 use crate::gates::{Draft, GateInput, control_plane};
 
 /// An etcd member.
@@ -92,11 +92,11 @@ pub(super) fn explain_absence(
 }
 
 /// Whether k3s or RKE2 reports on the node's member.
-pub(in crate::gates) fn has_voter_condition(node: &Node) -> bool {
+pub(crate) fn has_voter_condition(node: &Node) -> bool {
     node.condition(CONDITION).is_some()
 }
 
 /// Whether the Node object itself marks a member, by label or by condition.
-pub(in crate::gates) fn is_marked(node: &Node) -> bool {
+pub(crate) fn is_marked(node: &Node) -> bool {
     node.is_etcd() || has_voter_condition(node)
 }

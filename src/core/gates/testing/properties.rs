@@ -6,11 +6,13 @@
 use jiff::SignedDuration;
 use proptest::prelude::*;
 
-use super::testing::{Case, World, now};
-use super::{GATES, GateSpec, sources_of};
 use crate::api::{GateId, Moment, Policy, SourceId, Strategy, Trigger};
 use crate::config::Settings;
-use crate::facts::{Facts, FailureKind, Item, Listed, Malformed, Observation};
+use crate::facts::{
+    self, Facts, FailureKind, Item, ListVisitor, Listed, LiveRead, Malformed, Observation, Source, SourceSpec,
+};
+use crate::gates::testing::{Case, World, now};
+use crate::gates::{GATES, GateSpec, sources_of};
 
 /// Applies one change to a listed source, or another to a probed one.
 trait Change {
@@ -19,67 +21,23 @@ trait Change {
 }
 
 fn change(facts: &mut Facts, source: SourceId, by: &impl Change) {
+    struct OneList<'c, C>(SourceId, &'c C);
+    impl<'a, C: Change> ListVisitor<'a> for OneList<'_, C> {
+        fn visit<S: Source>(&mut self, spec: &SourceSpec, _: LiveRead, listed: &'a mut Listed<S>) {
+            if spec.id == self.0 {
+                self.1.list(listed);
+            }
+        }
+    }
     match source {
-        SourceId::Nodes => by.list(&mut facts.nodes),
-        SourceId::Leases => by.list(&mut facts.leases),
-        SourceId::DaemonSets => by.list(&mut facts.daemon_sets),
-        SourceId::Services => by.list(&mut facts.services),
-        SourceId::EndpointSlices => by.list(&mut facts.endpoint_slices),
-        SourceId::DnsPods => by.list(&mut facts.dns_pods),
-        SourceId::TargetPods => by.list(&mut facts.target_pods),
-        SourceId::ActionPods => by.list(&mut facts.action_pods),
-        SourceId::CanaryPods => by.list(&mut facts.canary_pods),
-        SourceId::UnscheduledPods => by.list(&mut facts.unscheduled_pods),
-        SourceId::OwnPods => by.list(&mut facts.own_pods),
-        SourceId::KuredPods => by.list(&mut facts.kured_pods),
-        SourceId::Deployments => by.list(&mut facts.deployments),
-        SourceId::StatefulSets => by.list(&mut facts.stateful_sets),
-        SourceId::ReplicaSets => by.list(&mut facts.replica_sets),
-        SourceId::HorizontalPodAutoscalers => by.list(&mut facts.horizontal_pod_autoscalers),
-        SourceId::PodDisruptionBudgets => by.list(&mut facts.pod_disruption_budgets),
-        SourceId::LonghornVolumes => by.list(&mut facts.longhorn_volumes),
-        SourceId::LonghornReplicas => by.list(&mut facts.longhorn_replicas),
-        SourceId::LonghornEngines => by.list(&mut facts.longhorn_engines),
-        SourceId::LonghornSettings => by.list(&mut facts.longhorn_settings),
-        SourceId::LonghornNodes => by.list(&mut facts.longhorn_nodes),
-        SourceId::LonghornInstanceManagers => by.list(&mut facts.longhorn_instance_managers),
-        SourceId::LonghornAttachments => by.list(&mut facts.longhorn_attachments),
-        SourceId::CnpgClusters => by.list(&mut facts.cnpg_clusters),
-        SourceId::CnpgPods => by.list(&mut facts.cnpg_pods),
-        SourceId::PersistentVolumes => by.list(&mut facts.persistent_volumes),
-        SourceId::ValidatingWebhooks => by.list(&mut facts.validating_webhooks),
-        SourceId::MutatingWebhooks => by.list(&mut facts.mutating_webhooks),
-        SourceId::WebhookEndpoints => by.list(&mut facts.webhook_endpoints),
-        SourceId::OtherPods => by.list(&mut facts.other_pods),
-        SourceId::DatabasePods => by.list(&mut facts.database_pods),
-        SourceId::StaticPods => by.list(&mut facts.static_pods),
-        SourceId::ControlPlanePods => by.list(&mut facts.control_plane_pods),
-        SourceId::WorkloadPods => by.list(&mut facts.workload_pods),
-        SourceId::NetworkAgentPods => by.list(&mut facts.network_agent_pods),
-        SourceId::CiliumNodes => by.list(&mut facts.cilium_nodes),
-        SourceId::UpgradePlans => by.list(&mut facts.upgrade_plans),
-        SourceId::Jobs => by.list(&mut facts.jobs),
-        SourceId::FluxKustomizations => by.list(&mut facts.flux_kustomizations),
-        SourceId::FluxHelmReleases => by.list(&mut facts.flux_helm_releases),
         SourceId::Alerts => by.list(&mut facts.alerts),
-        SourceId::VeleroBackups => by.list(&mut facts.velero_backups),
-        SourceId::VeleroRestores => by.list(&mut facts.velero_restores),
-        SourceId::LonghornBackups => by.list(&mut facts.longhorn_backups),
-        SourceId::LonghornSystemBackups => by.list(&mut facts.longhorn_system_backups),
-        SourceId::LonghornSystemRestores => by.list(&mut facts.longhorn_system_restores),
-        SourceId::CnpgBackups => by.list(&mut facts.cnpg_backups),
-        SourceId::VirtualMachineInstances => by.list(&mut facts.virtual_machine_instances),
-        SourceId::VirtualMachineMigrations => by.list(&mut facts.virtual_machine_migrations),
-        SourceId::KubeVirts => by.list(&mut facts.kubevirts),
-        SourceId::VolumeAttachments => by.list(&mut facts.volume_attachments),
-        SourceId::ConfigMaps => by.list(&mut facts.config_maps),
-        SourceId::Maintenances => by.list(&mut facts.maintenances),
-        SourceId::MaintenanceReports => by.list(&mut facts.maintenance_reports),
         SourceId::ApiServers => by.probe(&mut facts.api_servers),
         SourceId::Matrix => by.probe(&mut facts.matrix),
         SourceId::CustomAtStart | SourceId::CustomAtHandover | SourceId::CustomAtVerify | SourceId::CustomAtSettle => {
             facts.custom.values_mut().for_each(|answer| by.probe(answer));
         }
+        _ if facts::spec_of(source).is_some() => facts.visit_lists(&mut OneList(source, by)),
+        _ => unreachable!("{source} is not a list and needs its own arm"),
     }
 }
 
@@ -268,7 +226,7 @@ proptest! {
         failing in prop::sample::subsequence(SourceId::ALL.to_vec(), 0..SourceId::ALL.len()),
         kind in prop::sample::select(FailureKind::ALL),
     ) {
-        let gate = super::spec_of(gate).expect("a row");
+        let gate = crate::gates::spec_of(gate).expect("a row");
         prop_assume!(gate.moments.contains(&moment));
         let mut case = Case { trigger, target: target.to_owned(), ..case(moment, strategy) };
         let read = read_by(gate, &mut case);

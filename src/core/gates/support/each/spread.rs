@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 /// Whose answer an object can change.
-pub(in crate::gates) enum Concerns<'a> {
+pub(crate) enum Concerns<'a> {
     /// That of every node.
     All,
     /// Those of these nodes.
@@ -18,7 +18,7 @@ impl<'a> Concerns<'a> {
 }
 
 /// A list of which each node gets its part without a walk through all of it.
-pub(in crate::gates) struct Spread<'a, T> {
+pub(crate) struct Spread<'a, T> {
     of_all: Vec<(usize, T)>,
     by_node: BTreeMap<&'a str, Vec<(usize, T)>>,
 }

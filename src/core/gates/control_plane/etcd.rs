@@ -6,20 +6,21 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use super::listing::Listing;
-use super::{Draft, GateInput, flight, nodes};
 use crate::api::{Evidence, Moment, Reason, Status};
 use crate::facts::{Lease, Node, Pod, TriState};
+use crate::gates::support::listing::Listing;
+use crate::gates::support::{flight, nodes};
+use crate::gates::{Draft, GateInput};
 use crate::mutant;
 use members::{Member, Signal};
 
-pub(super) use members::{has_voter_condition, is_marked};
+pub(crate) use members::{has_voter_condition, is_marked};
 
 /// Condition that etcd's leader writes on the members' nodes, at least every 300 s (k3s since 1.26.11).
 const CONDITION: &str = "EtcdIsVoter";
 const FIELD: &str = "status.conditions[EtcdIsVoter]";
 /// The evidence field of a lost quorum.
-pub(super) const REMAINING_VOTERS: &str = "healthy voters without the target";
+pub(crate) const REMAINING_VOTERS: &str = "healthy voters without the target";
 
 /// How one member looks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -30,7 +31,7 @@ enum Health {
 }
 
 /// Judges what the moment asks of etcd, and says it for a pass. None for a managed control plane.
-pub(super) fn judge<'a>(
+pub(crate) fn judge<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
     nodes: &Listing<'a, Node>,

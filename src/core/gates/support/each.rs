@@ -16,13 +16,13 @@ use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
-use super::{GATES, GateInput, evaluate, longhorn_system, longhorn_volumes};
 use crate::api::{Finding, GateId, Moment, Policy, Trigger};
 use crate::config::{Scope, Settings};
 use crate::facts::{Facts, Item, Listed, Observation};
+use crate::gates::{Batch, GATES, GateInput, evaluate};
 
-pub(crate) use alike::renamed;
-pub(super) use spread::{Concerns, Spread};
+pub(crate) use alike::{ends_a_name, nodes_that, renamed};
+pub(crate) use spread::{Concerns, Spread};
 
 /// A target that no node can be called: what is wrong for it is wrong whoever asks.
 const NOBODY: &str = "(nobody)";
@@ -78,10 +78,11 @@ impl<'a> Survey<'a> {
             if !gate.asks_at(self.moment, self.settings) || gate.policy(self.settings) == Policy::Off {
                 continue;
             }
-            let findings = match gate.id {
-                GateId::LonghornVolumes => longhorn_volumes::check_each(&nobody, &inputs),
-                GateId::LonghornSystem => longhorn_system::check_each(&nobody, &inputs),
-                _ => alike::check_each(gate, &nobody, &inputs),
+            let findings = match gate.options.batch {
+                Batch::PerNode => None,
+                Batch::Uniform => alike::check_each(gate, &nobody, &inputs, &BTreeSet::new()),
+                Batch::UniformExcept(outliers) => alike::check_each(gate, &nobody, &inputs, &outliers(&nobody)),
+                Batch::Custom(check_each) => check_each(&nobody, &inputs),
             };
             let Some(findings) = findings else { continue };
             for (answer, finding) in answers.iter_mut().zip(findings) {

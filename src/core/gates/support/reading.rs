@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use super::listing::{Listing, built_in, not_asked};
-use super::{Draft, GateInput, Read};
 use crate::api::{Document, Evidence, GateId, Moment, Reason, SourceId};
 use crate::facts::{Item, Listed, Maintenance, MirrorPod, Node, Observation, Pod};
+use crate::gates::{Draft, GateInput, Read};
 
 /// The objects of a list that every cluster can answer, see [`built_in`].
 pub(crate) fn required<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T>) -> Option<Vec<&'a T>> {
@@ -13,7 +13,7 @@ pub(crate) fn required<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &
 }
 
 /// The same for the static pods in a pod list.
-pub(super) fn mirror_pods<'a>(
+pub(crate) fn mirror_pods<'a>(
     draft: &mut Draft<'a>,
     source: SourceId,
     listed: &'a Listed<MirrorPod>,
@@ -23,7 +23,7 @@ pub(super) fn mirror_pods<'a>(
 }
 
 /// The same for what is no list: the answers of the API servers, the matrix.
-pub(super) fn required_value<'a, T>(
+pub(crate) fn required_value<'a, T>(
     draft: &mut Draft<'a>,
     source: SourceId,
     observation: &'a Observation<T>,
@@ -52,7 +52,7 @@ pub(crate) fn installed<'a, T>(
 }
 
 /// Whether something may be not asked at all: a look before any run, perhaps at a dump. A run always asks.
-pub(super) const fn may_be_a_dump(input: &GateInput<'_>) -> bool {
+pub(crate) const fn may_be_a_dump(input: &GateInput<'_>) -> bool {
     matches!(input.moment, Moment::Start) && input.run.is_none()
 }
 
@@ -73,7 +73,7 @@ pub(crate) fn document<T: Document>(draft: &mut Draft<'_>, object: &str, field: 
 }
 
 /// Whether the API has a Node of this name, readable or not.
-pub(super) fn node_exists(input: &GateInput<'_>, name: &str) -> bool {
+pub(crate) fn node_exists(input: &GateInput<'_>, name: &str) -> bool {
     input.facts.nodes.known().into_iter().flatten().any(|item| match item {
         Item::Good(node) => node.metadata.name == name,
         Item::Malformed(malformed) => malformed.object.strip_prefix("Node ") == Some(name),
@@ -81,7 +81,7 @@ pub(super) fn node_exists(input: &GateInput<'_>, name: &str) -> bool {
 }
 
 /// The nodes whose run is between its cordon and its end, by name.
-pub(super) fn in_flight<'a>(maintenances: &[&'a Maintenance]) -> BTreeMap<&'a str, &'a Maintenance> {
+pub(crate) fn in_flight<'a>(maintenances: &[&'a Maintenance]) -> BTreeMap<&'a str, &'a Maintenance> {
     maintenances.iter().filter(|run| run.in_flight()).map(|run| (run.node_name.as_str(), *run)).collect()
 }
 
@@ -93,7 +93,7 @@ pub(crate) fn deletion_taint(node: &Node) -> Option<&str> {
 /// Whether this very field of this object was failing in the same way when the run began, or was waived then: verify
 /// and settle only ask that it is no worse. "In the same way" is the first word of the value: what was unknown then and
 /// is broken now is worse, another age or error text is not.
-pub(super) fn was_failing(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
+pub(crate) fn was_failing(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
     let same = |old: &Evidence| {
         old.object == evidence.object
             && old.field == evidence.field

@@ -1,12 +1,12 @@
 //! Lists of built-in kinds that a gate cannot do without: not asked, absent and incomplete are never taken for empty.
 
-use super::{Draft, Read};
 use crate::api::{Evidence, Reason, SourceId};
 use crate::facts::{Listed, Metadata};
+use crate::gates::{Draft, Read};
 
 /// What could be understood of a list, and whether that is all of it.
 #[derive(Debug, Clone)]
-pub(super) struct Listing<'a, T> {
+pub(crate) struct Listing<'a, T> {
     /// The objects that could be decoded.
     pub items: Vec<&'a T>,
     /// Nothing was malformed: what is not among the items does not exist.
@@ -15,7 +15,7 @@ pub(super) struct Listing<'a, T> {
 
 /// Reads a list that every cluster can answer. None, with the unknown in the draft, where it was not answered: a
 /// dump without a file for the kind, and a kind that the API denies although it is built in, prove nothing.
-pub(super) fn built_in<'a, T>(
+pub(crate) fn built_in<'a, T>(
     draft: &mut Draft<'a>,
     source: SourceId,
     listed: &'a Listed<T>,
@@ -39,14 +39,14 @@ pub(super) fn built_in<'a, T>(
 }
 
 /// The unknown of what nobody asked for: a dump without a file for the kind, or a reader that was not told.
-pub(super) fn not_asked<T>(draft: &mut Draft<'_>, source: SourceId) -> Option<T> {
+pub(crate) fn not_asked<T>(draft: &mut Draft<'_>, source: SourceId) -> Option<T> {
     let evidence = Evidence::new(source.as_str(), "read", "not asked", "an answer");
     draft.unknown(Reason::NotAsked, format!("nothing asked for {source}"), evidence);
     None
 }
 
 /// The unknown of an object without a field by which it is matched with others: it would match none, and look harmless.
-pub(super) fn lacks(draft: &mut Draft<'_>, kind: &str, of: &Metadata, field: &str, wanted: &str) {
+pub(crate) fn lacks(draft: &mut Draft<'_>, kind: &str, of: &Metadata, field: &str, wanted: &str) {
     let object = format!("{kind} {}", of.full_name());
     let message = format!("{object}: {field} is missing");
     draft.unknown(Reason::ObservationMalformed, message, Evidence::new(object, field, "missing", wanted));
@@ -55,7 +55,7 @@ pub(super) fn lacks(draft: &mut Draft<'_>, kind: &str, of: &Metadata, field: &st
 impl<T> Listing<'_, T> {
     /// Keeps the objects of one namespace. One that does not tell its namespace may belong to it: it is dropped, and
     /// becomes an unknown.
-    pub(super) fn within(
+    pub(crate) fn within(
         mut self,
         draft: &mut Draft<'_>,
         kind: &str,
@@ -76,10 +76,10 @@ impl<T> Listing<'_, T> {
 
 #[cfg(test)]
 mod tests {
-    use super::super::testing::{Case, known, now};
     use super::*;
     use crate::api::{GateId, Status};
     use crate::facts::{Observation, Service};
+    use crate::gates::testing::{Case, known, now};
     use serde_json::json;
 
     /// Name, what the source said, how many items and whether that is all, and the finding.

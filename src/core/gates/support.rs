@@ -1,0 +1,14 @@
+//! Helpers that several gates share. No module here is a gate.
+
+pub(crate) mod clocks;
+pub(super) mod dns;
+pub(super) mod draft;
+pub(super) mod drain;
+pub(super) mod each;
+pub(super) mod flight;
+pub mod follow_up;
+pub(super) mod listing;
+pub(super) mod longhorn_settings;
+pub(crate) mod nodes;
+pub(crate) mod reading;
+pub(super) mod storage;
