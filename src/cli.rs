@@ -1,6 +1,6 @@
 //! The command line: parse, run a verb, answer with an exit code. Data goes to stdout, talk to stderr.
 
-mod ask;
+mod action;
 mod claim;
 mod cluster;
 mod commands;
@@ -13,12 +13,12 @@ mod interrupt;
 mod live;
 mod logging;
 mod output;
+mod request;
 mod sim;
 mod terminal;
 #[cfg(test)]
 mod tests;
 mod time;
-mod who_acts;
 
 use std::path::PathBuf;
 
@@ -28,8 +28,8 @@ use maint_engine::client::AccessOptions;
 use maint_engine::probe::ProbeIdentity;
 
 use commands::{
-    canary, check, config, crds, demo, doctor, halt, history, hold, lock, matrix, plan, post_check, reboot, report,
-    run, serve, show, status, windows, words,
+    canary, check, config, crds, demo, doctor, halt, history, hold, lock, matrix, operator, plan, post_check, reboot,
+    report, run, serve, show, status, windows,
 };
 pub use exit::{Exit, Failure};
 
@@ -40,7 +40,7 @@ struct Cli {
     #[command(flatten)]
     common: Common,
     #[command(subcommand)]
-    verb: Verb,
+    verb: Command,
 }
 
 /// What every verb knows.
@@ -137,7 +137,7 @@ pub enum Color {
 }
 
 #[derive(Debug, Subcommand)]
-enum Verb {
+enum Command {
     /// Ask all gates: may this node, or any node, be touched now? Changes nothing
     Check(check::Check),
     /// What would be done with a node, when and in which steps, or which node comes next. Changes nothing
@@ -160,11 +160,11 @@ enum Verb {
     /// Make a node free, run a command once, have the node proven
     Run(run::Run),
     /// Say that you have acted on the node
-    Done(words::Done),
+    Done(operator::Done),
     /// Let a held run go on: verify again now
-    Resume(words::Resume),
+    Resume(operator::Resume),
     /// Call a run off
-    Cancel(words::Cancel),
+    Cancel(operator::Cancel),
     /// The cluster on one screen: halt, leader, nodes, runs
     Status,
     /// The whole story of a record
@@ -202,47 +202,47 @@ pub async fn run() -> Exit {
         Ok(cli) => cli,
         Err(error) => {
             // Help and version are no errors and go to stdout; the rest is a usage error on stderr.
-            let exit = if error.use_stderr() { Exit::Usage } else { Exit::Fine };
+            let exit = if error.use_stderr() { Exit::Usage } else { Exit::Success };
             return if error.print().is_ok() { exit } else { Exit::Error };
         }
     };
-    let talker = match cli.verb {
-        Verb::Serve(_) => logging::Talker::Service,
-        Verb::Demo(_) => logging::Talker::Demo,
-        Verb::Sim(_) => logging::Talker::Sim,
-        _ => logging::Talker::Verb,
+    let profile = match cli.verb {
+        Command::Serve(_) => logging::LogProfile::Service,
+        Command::Demo(_) => logging::LogProfile::Demo,
+        Command::Sim(_) => logging::LogProfile::Sim,
+        _ => logging::LogProfile::Command,
     };
-    logging::start(cli.common.verbose, talker);
+    logging::init(cli.common.verbose, profile);
     let done = match &cli.verb {
-        Verb::Check(check) => check.run(&cli.common).await,
-        Verb::Plan(plan) => Box::pin(plan.run(&cli.common)).await,
-        Verb::Doctor(doctor) => doctor.run(&cli.common).await,
-        Verb::Lock(lock) => Box::pin(lock.run(&cli.common)).await,
-        Verb::Matrix(matrix) => Box::pin(matrix.run(&cli.common)).await,
-        Verb::PostCheck(check) => Box::pin(check.run(&cli.common)).await,
-        Verb::Serve(serve) => serve.run(&cli.common).await,
-        Verb::Canary(canary) => canary.run(&cli.common).await,
-        Verb::Reboot(reboot) => Box::pin(reboot.run(&cli.common)).await,
-        Verb::Run(run) => Box::pin(run.run(&cli.common)).await,
-        Verb::Done(done) => done.run(&cli.common).await,
-        Verb::Resume(resume) => resume.run(&cli.common).await,
-        Verb::Cancel(cancel) => cancel.run(&cli.common).await,
-        Verb::Status => Box::pin(status::run(&cli.common)).await,
-        Verb::Show(show) => show.run(&cli.common).await,
-        Verb::History(history) => history.run(&cli.common).await,
-        Verb::Report(report) => report.run(&cli.common).await,
-        Verb::Windows(windows) => windows.run(&cli.common),
-        Verb::Halt(halt) => halt.run(&cli.common).await,
-        Verb::Unhalt => halt::unhalt(&cli.common).await,
-        Verb::Hold(hold) => hold.run(&cli.common).await,
-        Verb::Release(release) => release.run(&cli.common).await,
-        Verb::Crds => crds::run(&cli.common),
-        Verb::Explain(explain) => explain.run(&cli.common),
-        Verb::Config(config) => config.run(&cli.common),
-        Verb::Demo(demo) => demo.run(&cli.common).await,
-        Verb::Sim(sim) => sim.run(&cli.common).await,
+        Command::Check(check) => check.run(&cli.common).await,
+        Command::Plan(plan) => Box::pin(plan.run(&cli.common)).await,
+        Command::Doctor(doctor) => doctor.run(&cli.common).await,
+        Command::Lock(lock) => Box::pin(lock.run(&cli.common)).await,
+        Command::Matrix(matrix) => Box::pin(matrix.run(&cli.common)).await,
+        Command::PostCheck(check) => Box::pin(check.run(&cli.common)).await,
+        Command::Serve(serve) => serve.run(&cli.common).await,
+        Command::Canary(canary) => canary.run(&cli.common).await,
+        Command::Reboot(reboot) => Box::pin(reboot.run(&cli.common)).await,
+        Command::Run(run) => Box::pin(run.run(&cli.common)).await,
+        Command::Done(done) => done.run(&cli.common).await,
+        Command::Resume(resume) => resume.run(&cli.common).await,
+        Command::Cancel(cancel) => cancel.run(&cli.common).await,
+        Command::Status => Box::pin(status::run(&cli.common)).await,
+        Command::Show(show) => show.run(&cli.common).await,
+        Command::History(history) => history.run(&cli.common).await,
+        Command::Report(report) => report.run(&cli.common).await,
+        Command::Windows(windows) => windows.run(&cli.common),
+        Command::Halt(halt) => halt.run(&cli.common).await,
+        Command::Unhalt => halt::unhalt(&cli.common).await,
+        Command::Hold(hold) => hold.run(&cli.common).await,
+        Command::Release(release) => release.run(&cli.common).await,
+        Command::Crds => crds::run(&cli.common),
+        Command::Explain(explain) => explain.run(&cli.common),
+        Command::Config(config) => config.run(&cli.common),
+        Command::Demo(demo) => demo.run(&cli.common).await,
+        Command::Sim(sim) => sim.run(&cli.common).await,
     };
-    done.unwrap_or_else(|error| exit::tell(&error))
+    done.unwrap_or_else(|error| exit::report_error(&error))
 }
 
 impl Cli {
@@ -251,7 +251,7 @@ impl Cli {
     /// # Errors
     /// If a verb is asked for a format that it has not.
     fn checked(mut self) -> Result<Self, clap::Error> {
-        if self.common.format == Format::Markdown && !matches!(self.verb, Verb::PostCheck(_)) {
+        if self.common.format == Format::Markdown && !matches!(self.verb, Command::PostCheck(_)) {
             let text = "-o markdown is for post-check only; the others have text and json";
             return Err(Self::command().error(clap::error::ErrorKind::InvalidValue, text));
         }
@@ -264,14 +264,15 @@ impl Common {
     /// Which cluster and which configuration, as words for another verb, each with a space before it.
     fn arguments(&self) -> String {
         let path = |path: &Option<PathBuf>| path.as_ref().map(|path| path.display().to_string());
-        let words = [
+        let flags = [
             ("--context", self.context.clone()),
             ("--kubeconfig", path(&self.kubeconfig)),
             ("--namespace", self.namespace.clone()),
             ("--config", path(&self.config)),
         ];
-        let said = words.into_iter().filter_map(|(flag, word)| Some(format!(" {flag} {}", input::quoted(&word?))));
-        said.collect()
+        let arguments =
+            flags.into_iter().filter_map(|(flag, value)| Some(format!(" {flag} {}", input::quoted(&value?))));
+        arguments.collect()
     }
 
     /// Which cluster.

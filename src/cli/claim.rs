@@ -14,7 +14,7 @@ pub enum Claim {
     /// Now, by compare-and-swap on the record that was judged.
     Now,
     /// It is claimed, and by us.
-    Ours,
+    Owned,
     /// Never: it is over, or somebody else has it.
     Never {
         /// Why.
@@ -26,19 +26,19 @@ pub enum Claim {
 
 /// Judges. A claim needs a `go` that is valid by our clock, for the boot that the node has now. `by` is a name that
 /// nobody else claims with, so that a claim whose answer was lost is known again.
-pub fn judge(record: &Maintenance, by: &str, boot_id: Option<&str>, now: Timestamp) -> Claim {
+pub fn evaluate_claim(record: &Maintenance, by: &str, boot_id: Option<&str>, now: Timestamp) -> Claim {
     let never = |why: String| Claim::Never { why, taken: false };
     let spec = &record.spec;
     let phase = record.phase();
-    if let Some(word) = &spec.claimed {
-        if word.by == by {
+    if let Some(command) = &spec.claimed {
+        if command.by == by {
             let in_time = matches!(phase, Phase::Acting | Phase::Returning);
-            return if in_time { Claim::Ours } else { never(format!("the run is {phase} by now")) };
+            return if in_time { Claim::Owned } else { never(format!("the run is {phase} by now")) };
         }
-        return Claim::Never { why: format!("{} claimed it", word.by), taken: true };
+        return Claim::Never { why: format!("{} claimed it", command.by), taken: true };
     }
-    if let Some(word) = &spec.cancel {
-        return never(format!("{} cancelled it", word.by));
+    if let Some(command) = &spec.cancel {
+        return never(format!("{} cancelled it", command.by));
     }
     if let Some(newer) = &spec.superseded_by {
         return never(format!("{newer} takes its place"));
@@ -67,13 +67,13 @@ pub fn judge(record: &Maintenance, by: &str, boot_id: Option<&str>, now: Timesta
 #[cfg(test)]
 mod tests {
     use super::*;
-    use maint_core::api::record::{Intent, MaintenanceSpec, MaintenanceStatus, Word};
+    use maint_core::api::record::{Intent, MaintenanceSpec, MaintenanceStatus, OperatorCommand};
 
     fn now() -> Timestamp {
         "2026-11-30T01:00:00Z".parse().expect("a time")
     }
 
-    fn acting(bend: impl FnOnce(&mut Maintenance)) -> Maintenance {
+    fn acting(mutate: impl FnOnce(&mut Maintenance)) -> Maintenance {
         let mut record = Maintenance::new("n", MaintenanceSpec::default());
         record.status = Some(MaintenanceStatus {
             phase: "Acting".into(),
@@ -84,7 +84,7 @@ mod tests {
             }),
             ..MaintenanceStatus::default()
         });
-        bend(&mut record);
+        mutate(&mut record);
         record
     }
 
@@ -97,8 +97,8 @@ mod tests {
     }
 
     #[test]
-    fn a_claim_needs_a_valid_go_for_the_present_boot() {
-        let word = || Some(Word { by: "ben".into(), ..Word::default() });
+    fn a_claim_needs_a_valid_grant_for_the_current_boot() {
+        let command = || Some(OperatorCommand { by: "ben".into(), ..OperatorCommand::default() });
         let never = |why: &str, taken| Claim::Never { why: why.into(), taken };
         let rows: Vec<(&str, Maintenance, Option<&str>, Claim)> = vec![
             ("go", acting(|_| {}), Some("b1"), Claim::Now),
@@ -129,23 +129,23 @@ mod tests {
                 Some("b1"),
                 never("the run is Held", false),
             ),
-            ("claimed", acting(|r| r.spec.claimed = word()), Some("b1"), never("ben claimed it", true)),
+            ("claimed", acting(|r| r.spec.claimed = command()), Some("b1"), never("ben claimed it", true)),
             (
                 "our own claim whose answer was lost",
-                acting(|r| r.spec.claimed = Some(Word { by: "anna".into(), ..Word::default() })),
+                acting(|r| r.spec.claimed = Some(OperatorCommand { by: "anna".into(), ..OperatorCommand::default() })),
                 None,
-                Claim::Ours,
+                Claim::Owned,
             ),
             (
                 "the same, too late",
                 acting(|r| {
-                    r.spec.claimed = Some(Word { by: "anna".into(), ..Word::default() });
+                    r.spec.claimed = Some(OperatorCommand { by: "anna".into(), ..OperatorCommand::default() });
                     status(r).phase = "Held".into();
                 }),
                 None,
                 never("the run is Held by now", false),
             ),
-            ("cancelled", acting(|r| r.spec.cancel = word()), Some("b1"), never("ben cancelled it", false)),
+            ("cancelled", acting(|r| r.spec.cancel = command()), Some("b1"), never("ben cancelled it", false)),
             (
                 "superseded",
                 acting(|r| r.spec.superseded_by = Some("m".into())),
@@ -153,8 +153,8 @@ mod tests {
                 never("m takes its place", false),
             ),
         ];
-        for (row, record, boot_id, wanted) in rows {
-            assert_eq!(judge(&record, "anna", boot_id, now()), wanted, "{row}");
+        for (row, record, boot_id, expected) in rows {
+            assert_eq!(evaluate_claim(&record, "anna", boot_id, now()), expected, "{row}");
         }
     }
 }

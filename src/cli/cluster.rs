@@ -5,15 +5,15 @@ use std::time::Duration;
 
 use anyhow::anyhow;
 use clap::Args;
-use maint_core::api::record::{Maintenance, MaintenanceReport, Word};
+use maint_core::api::record::{Maintenance, MaintenanceReport, OperatorCommand};
 use maint_core::api::{Phase, SourceId, Time, UnknownName, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Fields, Item, Lease, Node, Observation, Source as _};
 use maint_core::jiff::Timestamp;
-use maint_core::rbac::{Account, Subject, grants};
-use maint_core::text::tame;
+use maint_core::rbac::{Account, RuleTarget, permissions};
+use maint_core::text::sanitize;
 use maint_engine::client::{Exchange, connect, get, install_crypto_provider};
-use maint_engine::drive::{KubeRecords, Records as _};
+use maint_engine::controller::{KubeRecords, Records as _};
 use maint_engine::execute::{KubeReports, WriteError};
 use maint_engine::observe::{KubeReader, LiveObserver};
 use maint_engine::ports::{Observe as _, Wanted};
@@ -21,27 +21,27 @@ use maint_engine::probe::ProbeServers;
 use maint_engine::request::Requests;
 use maint_engine::runtime::{Clock, Rng};
 
-use super::live::CannotAsk;
+use super::live::ConnectError;
 use super::{Common, Exit, Failure, terminal};
 
 /// Limit of the question for the leader's Lease.
-const LEASE_LIMIT: Duration = Duration::from_secs(10);
+const LEASE_TIMEOUT: Duration = Duration::from_secs(10);
 /// Largest Lease that is taken, in bytes.
 const LEASE_BYTES: usize = 256 * 1024;
 /// What helps where the API server answers, but not well.
-const SICK_SERVER: &str = "kubectl get --raw '/readyz?verbose' asks the same server how it is; then again";
+const UNHEALTHY_SERVER_HINT: &str = "kubectl get --raw '/readyz?verbose' asks the same server how it is; then again";
 /// Names that an error spells out.
-const NAMES_IN_AN_ERROR: usize = 10;
+const MAX_NAMES_IN_ERROR: usize = 10;
 
 /// Who asks.
 #[derive(Debug, Clone, Args)]
-pub struct Who {
+pub struct Requester {
     /// Your name in the record; else USER@host
     #[arg(long = "as", value_name = "NAME")]
     person: Option<String>,
 }
 
-impl Who {
+impl Requester {
     /// The name; never empty.
     ///
     /// # Errors
@@ -71,20 +71,20 @@ fn host() -> Option<String> {
 
 /// A right that a call needs, for the error that says it is missing.
 #[derive(Debug, Clone, Copy)]
-pub struct Right {
+pub struct Permission {
     /// `create`, `patch` ...
     pub verb: &'static str,
     /// `maintenances.maint.dev`, `nodes` ...
     pub resource: &'static str,
 }
 
-impl Right {
+impl Permission {
     /// Reading records.
     pub const READ: Self = Self { verb: "list", resource: "maintenances.maint.dev" };
     /// Asking for a run.
     pub const CREATE: Self = Self { verb: "create", resource: "maintenances.maint.dev" };
     /// Saying a word.
-    pub const SAY: Self = Self { verb: "patch", resource: "maintenances.maint.dev" };
+    pub const COMMAND: Self = Self { verb: "patch", resource: "maintenances.maint.dev" };
     /// Halting.
     pub const HALT: Self = Self { verb: "patch", resource: "configmaps" };
     /// Holding a node.
@@ -103,14 +103,14 @@ impl Right {
     /// The roles for people that have it.
     fn roles(self) -> Vec<&'static str> {
         let has = |account: Account| {
-            grants().iter().any(|grant| {
-                let Subject::Resource { group, resource: kind, .. } = grant.subject else { return false };
+            permissions().iter().any(|grant| {
+                let RuleTarget::Resource { group, resource: kind, .. } = grant.target else { return false };
                 let name = if group.is_empty() { kind.to_owned() } else { format!("{kind}.{group}") };
                 grant.account == account && name == self.resource && grant.verbs.contains(&self.verb)
             })
         };
-        let people = Account::ALL.iter().copied().filter(|account| !account.is_ours());
-        people.filter(|account| has(*account)).map(Account::name).collect()
+        let user_roles = Account::ALL.iter().copied().filter(|account| !account.is_service_account());
+        user_roles.filter(|account| has(*account)).map(Account::name).collect()
     }
 }
 
@@ -140,13 +140,13 @@ impl Session {
         install_crypto_provider();
         let clock = Clock::real();
         let options = common.access();
-        let (access, client) = connect(&options, &clock).await.map_err(|cause| CannotAsk { cause })?;
+        let (access, client) = connect(&options, &clock).await.map_err(|cause| ConnectError { cause })?;
         let servers = ProbeServers::new(&access, &options.probe, client.clone(), clock.clone(), &settings.namespace);
-        Ok(Self::of(settings, clock, Rng::from_os(), servers, client))
+        Ok(Self::new(settings, clock, Rng::from_os(), servers, client))
     }
 
     /// One over a client that is connected already.
-    pub fn of(
+    pub fn new(
         settings: Settings,
         clock: Clock,
         rng: Rng,
@@ -179,7 +179,7 @@ impl Session {
     /// Reads sources, freshly.
     pub async fn facts(&self, sources: &[SourceId]) -> Facts {
         self.observer
-            .observe(&Wanted { sources: sources.iter().copied().collect(), target: None, every_pair: false })
+            .observe(&Wanted { sources: sources.iter().copied().collect(), target: None, all_paths: false })
             .await
     }
 
@@ -192,10 +192,12 @@ impl Session {
         let items = match &facts.nodes {
             Observation::Known { value, .. } => value,
             Observation::Failed { kind, detail, .. } if kind.as_str() == "forbidden" => {
-                return Err(forbidden(Right::NODES, detail));
+                return Err(forbidden(Permission::NODES, detail));
             }
             Observation::Failed { kind, detail, .. } => {
-                let text = format!("cannot tell which nodes there are ({kind}): {detail}\n  what helps: {SICK_SERVER}");
+                let text = format!(
+                    "cannot tell which nodes there are ({kind}): {detail}\n  what helps: {UNHEALTHY_SERVER_HINT}"
+                );
                 return Err(Failure { exit: Exit::Unknown, text }.into());
             }
             _ => return Err(anyhow!("cannot tell which nodes there are")),
@@ -223,10 +225,12 @@ impl Session {
         };
         let namespace = &self.settings.namespace;
         let path = format!("/apis/coordination.k8s.io/v1/namespaces/{namespace}/leases/{}", names::LEASE);
-        let (code, body) = match get(&self.client, &self.clock, &path, &[], LEASE_LIMIT, LEASE_BYTES).await {
+        let (code, body) = match get(&self.client, &self.clock, &path, &[], LEASE_TIMEOUT, LEASE_BYTES).await {
             Exchange::Complete { head, body, truncated: false } => (head.status.as_u16(), body),
             Exchange::Complete { .. } => return failed("server", "a Lease of more than 256 KiB".to_owned()),
-            Exchange::Cut { failure, .. } | Exchange::Failed(failure) => return failed("transport", failure.detail),
+            Exchange::Interrupted { failure, .. } | Exchange::Failed(failure) => {
+                return failed("transport", failure.detail);
+            }
             Exchange::TimedOut(limit) => return failed("timeout", format!("no answer within {} s", limit.as_secs())),
         };
         let document: serde_json::Value = match serde_json::from_slice(&body) {
@@ -252,8 +256,8 @@ impl Session {
     ///
     /// # Errors
     /// If they cannot be read; missing CRDs come with the command that installs them.
-    pub async fn list(&self, finished_too: bool) -> anyhow::Result<Vec<Maintenance>> {
-        self.records.list(finished_too).await.map_err(|error| explain(error, Right::READ))
+    pub async fn list(&self, include_finished: bool) -> anyhow::Result<Vec<Maintenance>> {
+        self.records.list(include_finished).await.map_err(|error| explain(error, Permission::READ))
     }
 
     /// All records, and why others cannot be understood.
@@ -261,7 +265,7 @@ impl Session {
     /// # Errors
     /// As [`Session::list`].
     pub async fn all(&self) -> anyhow::Result<(Vec<Maintenance>, Vec<String>)> {
-        self.records.all(true).await.map_err(|error| explain(error, Right::READ))
+        self.records.all(true).await.map_err(|error| explain(error, Permission::READ))
     }
 
     /// All reports, and why others cannot be understood.
@@ -270,7 +274,7 @@ impl Session {
     /// As [`Session::list`].
     pub async fn reports(&self) -> anyhow::Result<(Vec<MaintenanceReport>, Vec<String>)> {
         let reports = KubeReports::new(self.client.clone(), self.clock.clone());
-        reports.all().await.map_err(|error| explain(error, Right::REPORTS))
+        reports.all().await.map_err(|error| explain(error, Permission::REPORTS))
     }
 
     /// The records of a node that are not over.
@@ -288,7 +292,7 @@ impl Session {
     /// # Errors
     /// If there is none (usage, with the nearest), or it cannot be read.
     pub async fn record(&self, name: &str) -> anyhow::Result<Maintenance> {
-        if let Some(record) = self.records.get(name).await.map_err(|error| explain(error, Right::READ))? {
+        if let Some(record) = self.records.get(name).await.map_err(|error| explain(error, Permission::READ))? {
             return Ok(record);
         }
         // A missing CRD looks like a missing record; the list tells them apart.
@@ -304,7 +308,7 @@ impl Session {
         }
         records.sort_by_key(|record| std::cmp::Reverse(record.metadata.creation_timestamp.as_ref().map(|at| at.0)));
         let mut unknown = UnknownName::new("record", name, records.iter().map(name_of).collect());
-        unknown.known.truncate(NAMES_IN_AN_ERROR);
+        unknown.known.truncate(MAX_NAMES_IN_ERROR);
         if unknown.known.is_empty() {
             return Err(Failure::usage(format!("unknown record `{name}`; there are none")).into());
         }
@@ -313,10 +317,14 @@ impl Session {
 
     /// A word for a record. It is never dated before the present phase: a word that looks older is not heard, and
     /// this machine's clock may be behind the leader's.
-    pub fn word(&self, by: &str, record: &Maintenance) -> Word {
-        let began = record.status.as_ref().and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
+    pub fn command(&self, by: &str, record: &Maintenance) -> OperatorCommand {
+        let started = record.status.as_ref().and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant);
         let now = self.now();
-        Word { by: by.to_owned(), at: Time::from(began.map_or(now, |began| began.max(now))), ..Word::default() }
+        OperatorCommand {
+            by: by.to_owned(),
+            at: Time::from(started.map_or(now, |started| started.max(now))),
+            ..OperatorCommand::default()
+        }
     }
 }
 
@@ -332,13 +340,13 @@ pub fn name_and_phase(record: &Maintenance) -> String {
 
 /// What a failed call means to a person, and what helps. A missing object of a known kind is told by the caller, so
 /// what is not found here is the kind.
-pub fn explain(error: WriteError, right: Right) -> anyhow::Error {
+pub fn explain(error: WriteError, permission: Permission) -> anyhow::Error {
     match error {
         WriteError::NotFound(_) => anyhow!(
             "the cluster does not know maint's records: their CRDs are not installed\n  what helps: maint crds | \
              kubectl apply -f -"
         ),
-        WriteError::Forbidden(detail) => forbidden(right, &detail),
+        WriteError::Forbidden(detail) => forbidden(permission, &detail),
         WriteError::Conflict(detail) => {
             let text =
                 format!("somebody else wrote first: {detail}\n  what helps: look with `maint status`, then again");
@@ -349,29 +357,31 @@ pub fn explain(error: WriteError, right: Right) -> anyhow::Error {
         }
         // What is stored is odd, not the server.
         WriteError::Server(why) if why.contains("cannot be understood") => {
-            anyhow!("{why}\n  what helps: kubectl get {}, and a maint as new as the leader's", right.resource)
+            anyhow!("{why}\n  what helps: kubectl get {}, and a maint as new as the leader's", permission.resource)
         }
-        error @ (WriteError::NotRead(_) | WriteError::Server(_)) => anyhow!("{error}\n  what helps: {SICK_SERVER}"),
+        error @ (WriteError::NotRead(_) | WriteError::Server(_)) => {
+            anyhow!("{error}\n  what helps: {UNHEALTHY_SERVER_HINT}")
+        }
         error => anyhow!("{error}"),
     }
 }
 
 /// Who lacks a right, and which of maint's roles has it.
-pub fn forbidden(right: Right, detail: &str) -> anyhow::Error {
-    let Right { verb, resource } = right;
+pub fn forbidden(permission: Permission, detail: &str) -> anyhow::Error {
+    let Permission { verb, resource } = permission;
     if detail.contains("Unauthorized") {
         return anyhow!(
             "the API server does not know you: {detail}\n  what helps: kubectl auth whoami asks the same server; has the token or \
              certificate of the kubeconfig expired?"
         );
     }
-    let helps = match right.roles().as_slice() {
+    let hint = match permission.roles().as_slice() {
         [] => "no role of maint gives it to people, since it leads to root on every node: ask whoever runs the cluster"
             .to_owned(),
         roles => format!("{} has it (deploy/README.md, \"Let people in\")", roles.join(" or ")),
     };
     anyhow!(
-        "you lack the right to {verb} {resource}: {detail}\n  what helps: {helps}; `kubectl auth can-i {verb} {resource}` asks \
+        "you lack the right to {verb} {resource}: {detail}\n  what helps: {hint}; `kubectl auth can-i {verb} {resource}` asks \
          for it"
     )
 }
@@ -381,12 +391,14 @@ pub fn forbidden(right: Right, detail: &str) -> anyhow::Error {
 ///
 /// # Errors
 /// If stderr is gone.
-pub fn tell_left_out(odd: &[String]) -> std::io::Result<()> {
-    odd.iter().try_for_each(|why| terminal::talk(&format!("left out, since it cannot be understood: {}\n", tame(why))))
+pub fn warn_skipped(malformed: &[String]) -> std::io::Result<()> {
+    malformed
+        .iter()
+        .try_for_each(|why| terminal::stderr(&format!("left out, since it cannot be understood: {}\n", sanitize(why))))
 }
 
 /// A word makes no sense now: exit code 6, with why.
-pub fn not_now(text: impl Into<String>) -> anyhow::Error {
+pub fn conflict(text: impl Into<String>) -> anyhow::Error {
     Failure { exit: Exit::Conflict, text: text.into() }.into()
 }
 
@@ -400,41 +412,41 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_error_names_the_roles_that_have_the_right() {
+    fn errors_name_the_roles_that_grant_a_permission() {
         let all = vec!["maint-viewer", "maint-checker", "maint-operator"];
-        let acts = vec!["maint-operator"];
+        let operator = vec!["maint-operator"];
         let rows = [
-            (Right::READ, &all),
-            (Right::REPORTS, &all),
-            (Right::NODES, &all),
-            (Right::DAEMON_SETS, &all),
-            (Right::CREATE, &acts),
-            (Right::SAY, &acts),
-            (Right::HALT, &acts),
-            (Right::HOLD, &acts),
-            (Right::LOCK, &vec![]),
+            (Permission::READ, &all),
+            (Permission::REPORTS, &all),
+            (Permission::NODES, &all),
+            (Permission::DAEMON_SETS, &all),
+            (Permission::CREATE, &operator),
+            (Permission::COMMAND, &operator),
+            (Permission::HALT, &operator),
+            (Permission::HOLD, &operator),
+            (Permission::LOCK, &vec![]),
         ];
-        for (right, wanted) in rows {
-            assert_eq!(&right.roles(), wanted, "{right:?}");
+        for (permission, expected) in rows {
+            assert_eq!(&permission.roles(), expected, "{permission:?}");
         }
-        let text = forbidden(Right::LOCK, "no").to_string();
+        let text = forbidden(Permission::LOCK, "no").to_string();
         assert!(text.contains("no role of maint gives it to people"), "{text}");
-        let text = forbidden(Right::READ, "HTTP 401: Unauthorized").to_string();
+        let text = forbidden(Permission::READ, "HTTP 401: Unauthorized").to_string();
         assert!(text.starts_with("the API server does not know you: "), "{text}");
     }
 
     #[test]
-    fn nobody_is_nameless() {
+    fn the_requester_name_is_never_empty() {
         let rows = [("given", Some(" anna "), Some("anna")), ("empty", Some(" "), None)];
-        for (row, given, wanted) in rows {
-            let who = Who { person: given.map(str::to_owned) };
-            assert_eq!(who.name().ok().as_deref(), wanted, "{row}");
+        for (row, given, expected) in rows {
+            let who = Requester { person: given.map(str::to_owned) };
+            assert_eq!(who.name().ok().as_deref(), expected, "{row}");
         }
-        assert!(!Who { person: None }.name().expect("a name").is_empty());
+        assert!(!Requester { person: None }.name().expect("a name").is_empty());
     }
 
     #[test]
-    fn errors_say_what_helps_and_have_their_exit_code() {
+    fn errors_have_a_hint_and_an_exit_code() {
         let limit = Duration::from_secs(8);
         let rows: [(&str, WriteError, Option<Exit>, &str); 5] = [
             ("no CRD", WriteError::NotFound("n".into()), None, "maint crds | kubectl apply -f -"),
@@ -443,9 +455,9 @@ mod tests {
             ("late", WriteError::TimedOut { limit }, None, "no answer within 8 s; it may have happened\n"),
             ("refused", WriteError::Invalid("i".into()), None, "the API server does not accept it: i"),
         ];
-        for (row, error, exit, wanted) in rows {
-            let error = explain(error, Right::CREATE);
-            assert!(error.to_string().contains(wanted), "{row}: {error}");
+        for (row, error, exit, expected) in rows {
+            let error = explain(error, Permission::CREATE);
+            assert!(error.to_string().contains(expected), "{row}: {error}");
             assert_eq!(error.downcast_ref::<Failure>().map(|failure| failure.exit), exit, "{row}");
         }
     }

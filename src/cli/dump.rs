@@ -21,17 +21,17 @@ use std::path::{Path, PathBuf};
 
 use maint_core::api::{CustomId, SourceId};
 use maint_core::config::Settings;
-use maint_core::config::custom::{CustomGate, Question};
-use maint_core::facts::custom::Answers;
+use maint_core::config::custom::{CustomCheck, CustomGate};
+use maint_core::facts::custom::CustomResults;
 use maint_core::facts::{
-    DaemonSet, Facts, FailureKind, Fill, Item, Lease, Listed, Malformed, Namespaces, Observation, PodSelector, Source,
-    SourceSpec,
+    DaemonSet, Facts, FailureKind, Item, Lease, ListSource, Listed, Malformed, Namespaces, Observation, PodSelector,
+    Source, SourceSpec,
 };
 use maint_core::jiff::Timestamp;
 use maint_core::{kured, network};
 use serde_json::Value;
 
-use objects::{Object, Objects, Said};
+use objects::{Coverage, Object, Objects};
 
 pub use files::Limits;
 
@@ -82,38 +82,38 @@ impl Dump {
         let mut objects = Objects::default();
         let only = |row| Self { objects: Objects::only(row), complete, custom: BTreeMap::new() };
         let mut custom: BTreeMap<_, _> =
-            gates.iter().filter_map(|gate| Some((gate.id, only(gate.cel.as_ref()?.row())))).collect();
+            gates.iter().filter_map(|gate| Some((gate.id, only(gate.cel.as_ref()?.source_spec())))).collect();
         for file in files::list(path, limits)? {
             let bytes = files::read(&file, limits)?;
             for document in documents::parse(&file, &bytes)? {
                 for dump in custom.values_mut() {
-                    dump.objects.take(&file, document.clone(), limits)?;
+                    dump.objects.add(&file, document.clone(), limits)?;
                 }
-                objects.take(&file, document, limits)?;
+                objects.add(&file, document, limits)?;
             }
         }
         Ok(Self { objects, complete, custom })
     }
 
     /// Evaluates the expressions of custom gates. Nobody is asked: what a server says now is not of the dump's time.
-    pub async fn answers(
+    pub async fn evaluate_custom_gates(
         &self,
-        questions: Vec<(&CustomGate, String, Question)>,
+        queries: Vec<(&CustomGate, String, CustomCheck)>,
         settings: &Settings,
         at: Timestamp,
-    ) -> Answers {
-        let mut answers = Answers::new();
-        for (gate, node, question) in questions {
-            let answer = match (question, self.custom.get(&gate.id)) {
-                (Question::Cel(cel), Some(dump)) => {
-                    let listed = Reader { dump, settings, at }.list(&cel.row());
-                    maint_engine::cel::answer(cel, listed).await
+    ) -> CustomResults {
+        let mut results = CustomResults::new();
+        for (gate, node, query) in queries {
+            let result = match (query, self.custom.get(&gate.id)) {
+                (CustomCheck::Cel(cel), Some(dump)) => {
+                    let listed = Reader { dump, settings, at }.list(&cel.source_spec());
+                    maint_engine::cel::evaluate_gate(cel, listed).await
                 }
                 _ => Observation::NotAsked,
             };
-            answers.insert((gate.id, node), answer);
+            results.insert((gate.id, node), result);
         }
-        answers
+        results
     }
 
     /// The newest `renewTime` of all Leases: a kubelet renews its own every ten seconds, so this is when the dump was
@@ -138,16 +138,16 @@ struct Reader<'a> {
     at: Timestamp,
 }
 
-impl Fill for Reader<'_> {
+impl ListSource for Reader<'_> {
     fn list<S: Source>(&mut self, row: &SourceSpec) -> Listed<S> {
         let (spec, at) = (*row, self.at);
         let failed = |kind, detail| Observation::Failed { kind, detail, at };
         // Where the fact is not decoded yet: a kind is kept once, whatever rows read it.
         let kind = &self.dump.objects.row_of(&spec);
-        match self.dump.objects.said(kind) {
-            Said::Refused { kind, detail } => return failed(*kind, detail.clone()),
-            Said::Nothing => return self.without_file(&spec),
-            Said::Singles { file } if !self.dump.complete => {
+        match self.dump.objects.coverage(kind) {
+            Coverage::Failed { kind, detail } => return failed(*kind, detail.clone()),
+            Coverage::Missing => return self.without_file(&spec),
+            Coverage::Singles { file } if !self.dump.complete => {
                 let detail = format!(
                     "the dump has single objects of kind {} ({}) and no list, so there may be others; save `kubectl get {} -A -o \
                      yaml`, or say --complete",
@@ -157,7 +157,7 @@ impl Fill for Reader<'_> {
                 );
                 return failed(FailureKind::Partial, detail);
             }
-            Said::EmptyList { file } if !self.dump.complete => {
+            Coverage::EmptyList { file } if !self.dump.complete => {
                 let detail = format!(
                     "{} holds an empty List, which kubectl writes for \"none\" and for \"forbidden\" alike; save `kubectl \
                      get --raw {}` instead, or say --complete",
@@ -166,7 +166,7 @@ impl Fill for Reader<'_> {
                 );
                 return failed(FailureKind::Partial, detail);
             }
-            Said::EmptyList { .. } | Said::Singles { .. } | Said::Listed => {}
+            Coverage::EmptyList { .. } | Coverage::Singles { .. } | Coverage::Listed => {}
         }
         let objects = self.dump.objects.of(kind.id);
         let selected = match spec.namespaces {
@@ -177,16 +177,18 @@ impl Fill for Reader<'_> {
             _ => None,
         };
         let wanted: Vec<&Object> = match selected {
-            Some((who, selectors)) => match selectors.and_then(|selectors| selected_by(who, &selectors, objects)) {
-                Ok(wanted) => wanted,
-                Err((kind, detail)) => return failed(kind, detail),
-            },
+            Some((description, selectors)) => {
+                match selectors.and_then(|selectors| selected_by(description, &selectors, objects)) {
+                    Ok(wanted) => wanted,
+                    Err((kind, detail)) => return failed(kind, detail),
+                }
+            }
             None => objects.iter().filter(|object| self.is_wanted(&spec, object)).collect(),
         };
-        if let Some(detail) = self.misses_its_namespace(&spec, objects, &wanted) {
+        if let Some(detail) = self.missing_namespace(&spec, objects, &wanted) {
             return failed(FailureKind::Partial, detail);
         }
-        if let Some(detail) = self.misses_a_node(&spec, objects) {
+        if let Some(detail) = self.missing_node(&spec, objects) {
             return failed(FailureKind::Partial, detail);
         }
         let value = wanted.into_iter().map(|object| item::<S>(&spec, object)).collect();
@@ -195,7 +197,11 @@ impl Fill for Reader<'_> {
 
     fn list_optional<S: Source>(&mut self, row: &SourceSpec) -> Listed<S> {
         let objects = &self.dump.objects;
-        if matches!(objects.said(&objects.row_of(row)), Said::Nothing) { Observation::NotAsked } else { self.list(row) }
+        if matches!(objects.coverage(&objects.row_of(row)), Coverage::Missing) {
+            Observation::NotAsked
+        } else {
+            self.list(row)
+        }
     }
 }
 
@@ -224,26 +230,27 @@ impl Reader<'_> {
     }
 
     fn is_wanted(&self, spec: &SourceSpec, object: &Object) -> bool {
-        let namespace = object.part("namespace").unwrap_or_default();
+        let namespace = object.metadata("namespace").unwrap_or_default();
         // An object without a namespace where its kind has one is odd; the gate shall see it.
         let in_namespace = namespace.is_empty() || self.namespaces(spec).is_none_or(|names| names.contains(&namespace));
         in_namespace && spec.label_selector.is_none_or(|selector| has_label(&object.value, selector))
     }
 
     /// A kubelet that renews its Lease without a Node in the dump: only some of the nodes were saved, by name or label.
-    fn misses_a_node(&self, spec: &SourceSpec, nodes: &[Object]) -> Option<String> {
+    fn missing_node(&self, spec: &SourceSpec, nodes: &[Object]) -> Option<String> {
         if spec.id != SourceId::Nodes {
             return None;
         }
         let newest = self.dump.newest_lease()?;
-        let known: BTreeSet<&str> = nodes.iter().filter_map(|node| node.part("name")).collect();
+        let known: BTreeSet<&str> = nodes.iter().filter_map(|node| node.metadata("name")).collect();
         let is_alive = |lease: &&Object| {
             let renewed = renew_time(lease).map(|renewed| newest.duration_since(renewed).as_secs());
-            lease.part("namespace") == Some(Lease::NODE_NAMESPACE) && renewed.is_some_and(|age| age <= ALIVE_SECONDS)
+            lease.metadata("namespace") == Some(Lease::NODE_NAMESPACE)
+                && renewed.is_some_and(|age| age <= ALIVE_SECONDS)
         };
         let leases = self.dump.objects.of(SourceId::Leases).iter();
         let missing =
-            leases.filter(is_alive).filter_map(|lease| lease.part("name")).find(|name| !known.contains(name))?;
+            leases.filter(is_alive).filter_map(|lease| lease.metadata("name")).find(|name| !known.contains(name))?;
         Some(format!(
             "the kubelet of {missing} renews its Lease, and the dump has no Node {missing}; save `kubectl get nodes -A -o yaml`, \
              without names and labels"
@@ -270,23 +277,23 @@ impl Reader<'_> {
 
     /// A list that has objects, and none where maint looks: Longhorn runs in another namespace than the settings say,
     /// or `-A` was forgotten. Taking that for an empty list would be taking it for fine.
-    fn misses_its_namespace(&self, spec: &SourceSpec, all: &[Object], wanted: &[&Object]) -> Option<String> {
+    fn missing_namespace(&self, spec: &SourceSpec, all: &[Object], wanted: &[&Object]) -> Option<String> {
         if all.is_empty() || !wanted.is_empty() {
             return None;
         }
-        let mut found: Vec<&str> = all.iter().filter_map(|object| object.part("namespace")).collect();
+        let mut found: Vec<&str> = all.iter().filter_map(|object| object.metadata("namespace")).collect();
         found.sort_unstable();
         found.dedup();
-        let looked_for = self.namespaces(spec)?.join(", ");
+        let expected = self.namespaces(spec)?.join(", ");
         let resource = full_resource(spec);
         match (spec.namespaces, found.as_slice()) {
             (Namespaces::Longhorn, found) => Some(format!(
-                "all {resource} of the dump are in {}, none in {looked_for}; set [longhorn] namespace",
+                "all {resource} of the dump are in {}, none in {expected}; set [longhorn] namespace",
                 found.join(", ")
             )),
             // Every namespace has a ConfigMap (kube-root-ca.crt), so a single namespace means a dump without -A.
             (Namespaces::Own, [only]) => Some(format!(
-                "the dump has {resource} of namespace {only} only, none of {looked_for}; save `kubectl get {resource} -A \
+                "the dump has {resource} of namespace {only} only, none of {expected}; save `kubectl get {resource} -A \
                  -o yaml`"
             )),
             _ => None,
@@ -296,21 +303,23 @@ impl Reader<'_> {
 
 /// The pods that some DaemonSets select; `who` says whose these are and what they do.
 fn selected_by<'o>(
-    who: &str,
+    description: &str,
     selectors: &[PodSelector],
     pods: &'o [Object],
 ) -> Result<Vec<&'o Object>, (FailureKind, String)> {
     for PodSelector { namespace, .. } in selectors {
-        if !pods.iter().any(|pod| pod.part("namespace") == Some(namespace)) {
-            let detail =
-                format!("{who} in {namespace}, and the dump has no pods of it; save `kubectl get pods -A -o yaml`");
+        if !pods.iter().any(|pod| pod.metadata("namespace") == Some(namespace)) {
+            let detail = format!(
+                "{description} in {namespace}, and the dump has no pods of it; save `kubectl get pods -A -o yaml`"
+            );
             return Err((FailureKind::Partial, detail));
         }
     }
     let selects = |one: &PodSelector, pod: &Object| {
         let labels = pod.value.pointer("/metadata/labels");
         let label = |key: &str| labels.and_then(|labels| labels.get(key)).and_then(Value::as_str);
-        pod.part("namespace") == Some(&one.namespace) && one.labels.iter().all(|(key, value)| label(key) == Some(value))
+        pod.metadata("namespace") == Some(&one.namespace)
+            && one.labels.iter().all(|(key, value)| label(key) == Some(value))
     };
     Ok(pods.iter().filter(|pod| selectors.iter().any(|one| selects(one, pod))).collect())
 }

@@ -9,7 +9,7 @@ use std::process::ExitCode;
 #[repr(u8)]
 pub enum Exit {
     /// Fine; warnings allowed.
-    Fine = 0,
+    Success = 0,
     /// Could not run: unreadable input, no API, an internal error.
     Error = 1,
     /// The command line makes no sense, or a prompt was refused.
@@ -19,11 +19,11 @@ pub enum Exit {
     /// A gate could not be judged, and none blocks.
     Unknown = 4,
     /// A person is needed, or the run ended Failed or Cancelled.
-    PersonNeeded = 5,
+    NeedsAttention = 5,
     /// Somebody else is at it: another run, a lock, a lost race.
     Conflict = 6,
     /// Waited too long, or no leader took the record; the work may go on.
-    WaitedTooLong = 7,
+    TimedOut = 7,
     /// Interrupted. The run goes on, and the text says so.
     Interrupted = 130,
 }
@@ -50,7 +50,7 @@ impl From<Exit> for ExitCode {
 impl From<Verdict> for Exit {
     fn from(verdict: Verdict) -> Self {
         match verdict {
-            Verdict::Clear => Self::Fine,
+            Verdict::Clear => Self::Success,
             Verdict::Blocked => Self::Blocked,
             Verdict::Unknown => Self::Unknown,
         }
@@ -75,22 +75,22 @@ impl Failure {
 }
 
 /// Tells an error on stderr and gives its exit code.
-pub fn tell(error: &anyhow::Error) -> Exit {
+pub fn report_error(error: &anyhow::Error) -> Exit {
     // Whoever closed the pipe has read enough: `maint check | head` is no failure.
     if error.downcast_ref::<std::io::Error>().is_some_and(|error| error.kind() == std::io::ErrorKind::BrokenPipe) {
-        return Exit::Fine;
+        return Exit::Success;
     }
     let text = format!("{error:#}");
     // Rendered errors of a configuration file begin with the word already.
     let rendered = text.starts_with("error: ") || text.starts_with("\u{1b}[");
-    let text = if rendered { text } else { format!("error: {}", tamed(&text)) };
-    let _ = super::terminal::talk(&format!("{text}\n"));
+    let text = if rendered { text } else { format!("error: {}", sanitize_lines(&text)) };
+    let _ = super::terminal::stderr(&format!("{text}\n"));
     error.downcast_ref::<Failure>().map_or(Exit::Error, |failure| failure.exit)
 }
 
 /// An error with its lines, and nothing else in it that steers a terminal: API servers and webhooks put words into it.
-fn tamed(text: &str) -> String {
-    text.split('\n').map(maint_core::text::tame).collect::<Vec<_>>().join("\n")
+fn sanitize_lines(text: &str) -> String {
+    text.split('\n').map(maint_core::text::sanitize).collect::<Vec<_>>().join("\n")
 }
 
 #[cfg(test)]
@@ -98,8 +98,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_of_others_cannot_steer_the_terminal() {
-        assert_eq!(tamed("no: \u{1b}[2Jgone\n  what helps: x"), "no: \\u{1b}[2Jgone\n  what helps: x");
+    fn escapes_terminal_control_characters() {
+        assert_eq!(sanitize_lines("no: \u{1b}[2Jgone\n  what helps: x"), "no: \\u{1b}[2Jgone\n  what helps: x");
     }
 
     #[test]
@@ -112,18 +112,18 @@ mod tests {
     #[test]
     fn the_help_names_every_code_once() {
         let codes = [
-            Exit::Fine,
+            Exit::Success,
             Exit::Error,
             Exit::Usage,
             Exit::Blocked,
             Exit::Unknown,
-            Exit::PersonNeeded,
+            Exit::NeedsAttention,
             Exit::Conflict,
-            Exit::WaitedTooLong,
+            Exit::TimedOut,
             Exit::Interrupted,
         ];
-        let told: Vec<u8> =
+        let listed: Vec<u8> =
             HELP.lines().skip(1).filter_map(|line| line.split_whitespace().next()?.parse().ok()).collect();
-        assert_eq!(told, codes.map(|code| code as u8));
+        assert_eq!(listed, codes.map(|code| code as u8));
     }
 }

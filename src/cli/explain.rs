@@ -41,24 +41,24 @@ impl Explain {
                 custom::explain(name, &common.settings()?)?
             }
             Some(name) => match find(name)? {
-                Subject::Gate(gate) => (of_gate(gate), json!({"kind": "Gate", "gate": describe(gate)})),
+                Subject::Gate(gate) => (format_gate(gate), json!({"kind": "Gate", "gate": describe(gate)})),
                 Subject::Reason(reason) => {
                     let gates = gates_of(reason);
                     let document =
                         json!({"kind": "Runbook", "reason": reason, "gates": gates, "runbook": runbooks::of(reason)});
-                    (of_reason(reason), document)
+                    (format_reason(reason), document)
                 }
             },
         };
         match common.output {
-            Output::Text => terminal::data(&text)?,
+            Output::Text => terminal::stdout(&text)?,
             Output::Json => {
                 let mut document = document;
                 document["apiVersion"] = json!(names::OUTPUT_API_VERSION);
                 terminal::json(&document)?;
             }
         }
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 }
 
@@ -104,7 +104,7 @@ fn list() -> String {
     text
 }
 
-fn of_gate(gate: &GateSpec) -> String {
+fn format_gate(gate: &GateSpec) -> String {
     let moments: Vec<&str> = gate.moments.iter().map(|moment| moment.as_str()).collect();
     let reads: Vec<&str> = gate.reads.iter().map(|source| source.as_str()).collect();
     let mut text = format!(
@@ -121,9 +121,9 @@ fn of_gate(gate: &GateSpec) -> String {
     text
 }
 
-fn of_reason(reason: Reason) -> String {
+fn format_reason(reason: Reason) -> String {
     let gates: Vec<&str> = gates_of(reason).iter().map(|gate| gate.as_str()).collect();
-    let given_by = if COMMON_REASONS.contains(&reason) {
+    let reported_by = if COMMON_REASONS.contains(&reason) {
         "any gate".to_owned()
     } else if CUSTOM_REASONS.contains(&reason) {
         "any custom gate".to_owned()
@@ -133,5 +133,5 @@ fn of_reason(reason: Reason) -> String {
         gates.join(", ")
     };
     let runbook = runbooks::of(reason);
-    format!("{runbook}\nGiven by: {given_by}\n")
+    format!("{runbook}\nGiven by: {reported_by}\n")
 }

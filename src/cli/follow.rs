@@ -3,11 +3,11 @@
 use std::fmt::Write as _;
 use std::time::Duration;
 
-use maint_core::api::record::{Maintenance, Word};
+use maint_core::api::record::{Maintenance, OperatorCommand};
 use maint_core::api::{Outcome, Phase};
 use maint_core::jiff::Timestamp;
 use maint_core::report::Follow;
-use maint_engine::drive::Records as _;
+use maint_engine::controller::Records as _;
 use maint_engine::execute::WriteError;
 use maint_engine::request::Field;
 use maint_engine::runtime::Instant;
@@ -19,17 +19,17 @@ use super::{Common, Exit, Output, terminal};
 use crate::cli::output::{RunDocument, verdict};
 
 /// Between two looks at the record.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 /// A leader that has not written a status by then is not there.
-const LEADER_LIMIT: Duration = Duration::from_secs(30);
+const LEADER_TIMEOUT: Duration = Duration::from_secs(30);
 
 /// How the watching of a run ended.
 #[derive(Debug)]
-pub enum Ended {
+pub enum WatchEnd {
     /// The run is over, or held.
-    Over(Box<Maintenance>),
+    Finished(Box<Maintenance>),
     /// The record is gone.
-    Gone,
+    Deleted,
     /// No leader took the record or the word.
     NoLeader,
     /// Somebody pressed Ctrl-C; the record as it was last seen.
@@ -37,13 +37,13 @@ pub enum Ended {
 }
 
 /// What one look at the record showed.
-pub enum Look {
+pub enum PollResult {
     /// The record.
     Record(Box<Maintenance>),
     /// It is gone.
-    Gone,
+    Deleted,
     /// It could not be read; the next look may.
-    Unread,
+    Failed,
 }
 
 /// Watches one record.
@@ -53,33 +53,33 @@ pub struct Watcher<'a> {
     follow: Follow,
     screen: Screen,
     interrupts: Interrupts,
-    begun: Instant,
+    started: Instant,
     /// The state from which a person's word was to lead away; none where it is watched from its birth.
-    away_from: Option<String>,
+    resumed_from: Option<String>,
     last: Option<Box<Maintenance>>,
-    unread: Option<String>,
+    last_error: Option<String>,
 }
 
 impl<'a> Watcher<'a> {
     /// Watches a new record.
-    pub fn of_new(session: &'a Session, record: &Maintenance, interrupts: Interrupts) -> Self {
+    pub fn for_new(session: &'a Session, record: &Maintenance, interrupts: Interrupts) -> Self {
         let created = record.metadata.creation_timestamp.as_ref().map(|time| time.0);
         let follow = Follow::from_start(created.unwrap_or_else(|| session.now()));
-        Self::of(session, record, follow, interrupts, None)
+        Self::new(session, record, follow, interrupts, None)
     }
 
     /// Watches a held record on from a word that was just said.
-    pub fn of_resumed(session: &'a Session, record: &Maintenance, interrupts: Interrupts) -> Self {
+    pub fn for_resumed(session: &'a Session, record: &Maintenance, interrupts: Interrupts) -> Self {
         let follow = Follow::from_here(record, session.now());
-        Self::of(session, record, follow, interrupts, Some(mark(record)))
+        Self::new(session, record, follow, interrupts, Some(status_fingerprint(record)))
     }
 
-    fn of(
+    fn new(
         session: &'a Session,
         record: &Maintenance,
         follow: Follow,
         interrupts: Interrupts,
-        away_from: Option<String>,
+        resumed_from: Option<String>,
     ) -> Self {
         Self {
             session,
@@ -87,10 +87,10 @@ impl<'a> Watcher<'a> {
             follow,
             screen: Screen::new(),
             interrupts,
-            begun: session.clock.instant(),
-            away_from,
+            started: session.clock.instant(),
+            resumed_from,
             last: None,
-            unread: None,
+            last_error: None,
         }
     }
 
@@ -98,29 +98,29 @@ impl<'a> Watcher<'a> {
     ///
     /// # Errors
     /// If stderr is gone.
-    pub async fn look(&mut self) -> std::io::Result<Look> {
+    pub async fn poll(&mut self) -> std::io::Result<PollResult> {
         let record = match self.session.records.get(&self.name).await {
             Ok(Some(record)) => Box::new(record),
-            Ok(None) => return Ok(Look::Gone),
+            Ok(None) => return Ok(PollResult::Deleted),
             Err(error) => {
                 let text = error.to_string();
-                if self.unread.as_ref() != Some(&text) {
+                if self.last_error.as_ref() != Some(&text) {
                     self.screen.line(&format!("the record cannot be read, and is tried again: {text}"))?;
-                    self.unread = Some(text);
+                    self.last_error = Some(text);
                 }
-                return Ok(Look::Unread);
+                return Ok(PollResult::Failed);
             }
         };
-        if self.unread.take().is_some() {
+        if self.last_error.take().is_some() {
             self.screen.line("the record can be read again")?;
         }
         let now = self.session.now();
-        for line in self.follow.news(&record, now) {
+        for line in self.follow.new_lines(&record, now) {
             self.screen.line(&line)?;
         }
         self.screen.live(&self.follow.live(&record, now))?;
         self.last = Some(record.clone());
-        Ok(Look::Record(record))
+        Ok(PollResult::Record(record))
     }
 
     /// Waits for the next look; false if somebody interrupted.
@@ -128,19 +128,19 @@ impl<'a> Watcher<'a> {
         tokio::select! {
             biased;
             () = self.interrupts.next() => false,
-            () = self.session.clock.sleep(LOOK) => true,
+            () = self.session.clock.sleep(POLL_INTERVAL) => true,
         }
     }
 
     /// Waits for something else than the record, such as a command; interrupts are told and change nothing.
-    pub async fn wait_for<T>(&mut self, what: impl Future<Output = T>, heard: &str) -> T {
-        let mut what = std::pin::pin!(what);
+    pub async fn wait_for<T>(&mut self, future: impl Future<Output = T>, on_interrupt: &str) -> T {
+        let mut future = std::pin::pin!(future);
         loop {
             tokio::select! {
                 biased;
-                done = &mut what => return done,
+                done = &mut future => return done,
                 () = self.interrupts.next() => {
-                    let _ = self.screen.line(heard);
+                    let _ = self.screen.line(on_interrupt);
                 }
             }
         }
@@ -150,25 +150,25 @@ impl<'a> Watcher<'a> {
     ///
     /// # Errors
     /// If stderr is gone.
-    pub fn tell(&mut self, line: &str) -> std::io::Result<()> {
+    pub fn print(&mut self, line: &str) -> std::io::Result<()> {
         self.screen.line(line)
     }
 
     /// The record as last seen.
-    pub fn interrupted(&mut self) -> Ended {
-        Ended::Interrupted(self.last.take())
+    pub fn interrupted(&mut self) -> WatchEnd {
+        WatchEnd::Interrupted(self.last.take())
     }
 
     /// Whether the leader has had its time and did nothing.
     pub fn leader_is_missing(&self, record: &Maintenance) -> bool {
-        let waited = self.session.clock.instant().duration_since(self.begun);
-        waited >= LEADER_LIMIT && self.is_untouched(record)
+        let waited = self.session.clock.instant().duration_since(self.started);
+        waited >= LEADER_TIMEOUT && self.is_untouched(record)
     }
 
     fn is_untouched(&self, record: &Maintenance) -> bool {
-        match &self.away_from {
+        match &self.resumed_from {
             None => record.status.is_none(),
-            Some(before) => mark(record) == *before,
+            Some(before) => status_fingerprint(record) == *before,
         }
     }
 
@@ -176,24 +176,25 @@ impl<'a> Watcher<'a> {
     ///
     /// # Errors
     /// If stderr is gone.
-    pub async fn watch(&mut self, mut done: Option<Word>) -> std::io::Result<Ended> {
+    pub async fn watch(&mut self, mut done: Option<OperatorCommand>) -> std::io::Result<WatchEnd> {
         loop {
-            if let Some(word) = &done
-                && self.say_done(word).await?
+            if let Some(command) = &done
+                && self.report_done(command).await?
             {
                 done = None;
             }
-            match self.look().await? {
-                Look::Gone => return self.end(Ended::Gone),
-                Look::Unread => {}
-                Look::Record(record) => {
+            match self.poll().await? {
+                PollResult::Deleted => return self.end(WatchEnd::Deleted),
+                PollResult::Failed => {}
+                PollResult::Record(record) => {
                     let phase = record.phase();
-                    let held_anew = phase == Phase::Held && !(self.away_from.is_some() && self.is_untouched(&record));
-                    if phase.is_terminal() || held_anew {
-                        return self.end(Ended::Over(record));
+                    let newly_held =
+                        phase == Phase::Held && !(self.resumed_from.is_some() && self.is_untouched(&record));
+                    if phase.is_terminal() || newly_held {
+                        return self.end(WatchEnd::Finished(record));
                     }
                     if self.leader_is_missing(&record) {
-                        return self.end(Ended::NoLeader);
+                        return self.end(WatchEnd::NoLeader);
                     }
                 }
             }
@@ -204,14 +205,14 @@ impl<'a> Watcher<'a> {
         }
     }
 
-    fn end(&mut self, ended: Ended) -> std::io::Result<Ended> {
+    fn end(&mut self, ended: WatchEnd) -> std::io::Result<WatchEnd> {
         self.screen.clear()?;
         Ok(ended)
     }
 
     /// Says that the external action is over; whether there is nothing more to say.
-    async fn say_done(&mut self, word: &Word) -> std::io::Result<bool> {
-        match self.session.requests.say(&self.name, Field::ActionDone, word, None).await {
+    async fn report_done(&mut self, command: &OperatorCommand) -> std::io::Result<bool> {
+        match self.session.requests.send_command(&self.name, Field::ActionDone, command, None).await {
             Ok(()) => Ok(true),
             // The API server may be just what reboots: it is said again until it is heard.
             Err(
@@ -232,7 +233,7 @@ impl<'a> Watcher<'a> {
 }
 
 /// What changes when a leader moves a record.
-fn mark(record: &Maintenance) -> String {
+fn status_fingerprint(record: &Maintenance) -> String {
     let Some(status) = &record.status else { return String::new() };
     let last = status.timeline.last().map(|entry| format!("{} {}", entry.at, entry.message)).unwrap_or_default();
     format!("{} {:?} {last}", status.phase, status.step_started_at)
@@ -242,42 +243,48 @@ fn mark(record: &Maintenance) -> String {
 ///
 /// # Errors
 /// If stdout or stderr is gone.
-pub async fn conclude(session: &Session, common: &Common, name: &str, by: &str, ended: Ended) -> anyhow::Result<Exit> {
+pub async fn conclude(
+    session: &Session,
+    common: &Common,
+    name: &str,
+    by: &str,
+    ended: WatchEnd,
+) -> anyhow::Result<Exit> {
     match ended {
-        Ended::Over(record) => over(session, common, &record),
-        Ended::Gone => {
-            terminal::talk(&format!("the record {name} is gone: somebody deleted it\n  what helps: maint status\n"))?;
-            Ok(Exit::PersonNeeded)
+        WatchEnd::Finished(record) => print_result(session, common, &record),
+        WatchEnd::Deleted => {
+            terminal::stderr(&format!("the record {name} is gone: somebody deleted it\n  what helps: maint status\n"))?;
+            Ok(Exit::NeedsAttention)
         }
-        Ended::NoLeader => {
+        WatchEnd::NoLeader => {
             let text = give_up(session, name, by).await;
-            terminal::talk(&text)?;
-            Ok(Exit::WaitedTooLong)
+            terminal::stderr(&text)?;
+            Ok(Exit::TimedOut)
         }
-        Ended::Interrupted(record) => {
-            terminal::talk(&interrupted(name, record.as_deref()))?;
+        WatchEnd::Interrupted(record) => {
+            terminal::stderr(&interrupted(name, record.as_deref()))?;
             Ok(Exit::Interrupted)
         }
     }
 }
 
 /// Prints a record's end.
-fn over(session: &Session, common: &Common, record: &Maintenance) -> anyhow::Result<Exit> {
+fn print_result(session: &Session, common: &Common, record: &Maintenance) -> anyhow::Result<Exit> {
     let now: Timestamp = session.now();
     match common.output {
-        Output::Text => terminal::data(&format!("{}\n", verdict(record, common.paint(), now)))?,
+        Output::Text => terminal::stdout(&format!("{}\n", verdict(record, common.style(), now)))?,
         Output::Json => terminal::json(&RunDocument::new(record, now))?,
     }
     let name = name_of(record);
     match record.phase() {
-        Phase::Succeeded => return Ok(Exit::Fine),
-        Phase::Held => terminal::talk(&held(record, &name))?,
-        _ => terminal::talk(&format!("the whole story: maint show {name}\n"))?,
+        Phase::Succeeded => return Ok(Exit::Success),
+        Phase::Held => terminal::stderr(&held_hints(record, &name))?,
+        _ => terminal::stderr(&format!("the whole story: maint show {name}\n"))?,
     }
-    Ok(Exit::PersonNeeded)
+    Ok(Exit::NeedsAttention)
 }
 
-fn held(record: &Maintenance, name: &str) -> String {
+fn held_hints(record: &Maintenance, name: &str) -> String {
     let on_hold = record.status.as_ref().is_some_and(|status| status.outcome == Outcome::NodeOnHold.as_str());
     if on_hold {
         return format!("look: maint show {name}; go on: maint release {}\n", record.spec.node_name);
@@ -290,7 +297,7 @@ fn held(record: &Maintenance, name: &str) -> String {
 
 /// A record that no leader took would start whenever one comes: it is cancelled, and this is said.
 async fn give_up(session: &Session, name: &str, by: &str) -> String {
-    let seconds = LEADER_LIMIT.as_secs();
+    let seconds = LEADER_TIMEOUT.as_secs();
     let record = match session.records.get(name).await {
         Ok(Some(record)) => record,
         Ok(None) => return format!("no leader took {name} within {seconds} s, and it is gone\n"),
@@ -306,7 +313,7 @@ async fn give_up(session: &Session, name: &str, by: &str) -> String {
             "no leader heard it within {seconds} s; the word stays in {name}\n  what helps: maint status\n"
         );
     }
-    match session.requests.say(name, Field::Cancel, &session.word(by, &record), None).await {
+    match session.requests.send_command(name, Field::Cancel, &session.command(by, &record), None).await {
         Ok(()) => format!(
             "no leader took {name} within {seconds} s; it is cancelled now, so that no leader starts it later\n  what \
              helps: maint status shows who leads; is `maint serve` deployed?\n"
@@ -336,7 +343,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_interrupt_says_what_goes_on_and_what_can_be_done() {
+    fn an_interrupt_prints_the_next_steps() {
         let rows = [
             ("Pending", "call it off: maint cancel n\n"),
             ("Draining", "call it off: maint cancel n\n"),
@@ -344,12 +351,12 @@ mod tests {
             ("Returning", "it cannot be called off any more"),
             ("Settling", "it cannot be called off any more"),
         ];
-        for (phase, wanted) in rows {
+        for (phase, expected) in rows {
             let mut record = Maintenance::new("n", MaintenanceSpec::default());
             record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
             let text = interrupted("n", Some(&record));
             assert!(
-                text.contains("the run goes on\n  look: maint show n\n") && text.contains(wanted),
+                text.contains("the run goes on\n  look: maint show n\n") && text.contains(expected),
                 "{phase}: {text}"
             );
         }

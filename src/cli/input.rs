@@ -8,7 +8,7 @@ use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::Timestamp;
-use maint_engine::observe::custom::questions;
+use maint_engine::observe::custom::queries;
 use maint_engine::ports::Wanted;
 
 use super::dump::{Dump, Limits};
@@ -23,7 +23,7 @@ pub struct Input {
     #[arg(long, value_name = "PATH")]
     from: Option<PathBuf>,
     /// The dump's clock, such as 2026-01-31T23:59:59Z; else the newest lease renewal in it
-    #[arg(long, value_name = "TIME", requires = "from", value_parser = time::instant)]
+    #[arg(long, value_name = "TIME", requires = "from", value_parser = time::parse_timestamp)]
     now: Option<Timestamp>,
     /// Take the dump for complete: an empty List means none (kubectl writes the same where it was refused), and
     /// single objects of a kind are all there are
@@ -70,11 +70,11 @@ impl Input {
         let Some(path) = &self.from else {
             let live = Live::connect(&common.access(), settings).await?;
             let facts =
-                live.facts(&Wanted { sources, target: node.map(str::to_owned), every_pair: node.is_none() }).await;
+                live.facts(&Wanted { sources, target: node.map(str::to_owned), all_paths: node.is_none() }).await;
             let origin = Origin { kind: "live", name: live.source(), clock: Clock::Machine };
             return Ok(Gathered { facts, now: live.now(), origin });
         };
-        let custom = maint_core::facts::custom::wanted(settings, &sources);
+        let custom = maint_core::facts::custom::gates_for(settings, &sources);
         let dump = Dump::read(path, self.complete, Limits::default(), &custom)?;
         let (now, clock) = match (self.now, dump.newest_lease()) {
             (Some(now), _) => (now, Clock::Given),
@@ -87,7 +87,7 @@ impl Input {
         };
         let origin = Origin { kind: "dump", name: path.display().to_string(), clock };
         let mut facts = dump.facts(settings, now);
-        facts.custom = dump.answers(questions(&custom, node, &facts.nodes), settings, now).await;
+        facts.custom = dump.evaluate_custom_gates(queries(&custom, node, &facts.nodes), settings, now).await;
         Ok(Gathered { facts, now, origin })
     }
 }
@@ -113,10 +113,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn words_for_a_shell() {
+    fn quotes_shell_arguments() {
         let rows = [("worker2", "worker2"), ("a b", "'a b'"), ("it's", "'it'\\''s'"), ("", "''"), ("$x", "'$x'")];
-        for (word, wanted) in rows {
-            assert_eq!(quoted(word), wanted);
+        for (word, expected) in rows {
+            assert_eq!(quoted(word), expected);
         }
     }
 }

@@ -7,7 +7,7 @@ pub struct Interrupts {
     signals: Option<(Signal, Signal)>,
     /// One that has come already.
     #[cfg(test)]
-    heard: bool,
+    pending: bool,
 }
 
 impl Interrupts {
@@ -20,26 +20,26 @@ impl Interrupts {
         Ok(Self {
             signals,
             #[cfg(test)]
-            heard: false,
+            pending: false,
         })
     }
 
     /// Hears nothing.
     #[cfg(test)]
     pub const fn none() -> Self {
-        Self { signals: None, heard: false }
+        Self { signals: None, pending: false }
     }
 
     /// Hears one at once, and no other.
     #[cfg(test)]
     pub const fn one() -> Self {
-        Self { signals: None, heard: true }
+        Self { signals: None, pending: true }
     }
 
     /// Waits for one of them.
     pub async fn next(&mut self) {
         #[cfg(test)]
-        if std::mem::take(&mut self.heard) {
+        if std::mem::take(&mut self.pending) {
             return;
         }
         let Some((interrupt, terminate)) = &mut self.signals else { return std::future::pending().await };

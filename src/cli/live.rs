@@ -27,13 +27,13 @@ impl Live {
         install_crypto_provider();
         let clock = Clock::real();
         let connected = LiveObserver::connect(options, Arc::new(settings.clone()), clock.clone()).await;
-        let observer = connected.map_err(|cause| CannotAsk { cause })?;
+        let observer = connected.map_err(|cause| ConnectError { cause })?;
         Ok(Self { observer, clock })
     }
 
     /// Reads what is wanted. What could not be read is failed in the facts, never an error.
-    pub async fn facts(&self, wanted: &Wanted) -> Facts {
-        patiently(&self.observer, &self.clock, wanted).await
+    pub async fn facts(&self, expected: &Wanted) -> Facts {
+        observe_when_ready(&self.observer, &self.clock, expected).await
     }
 
     /// The present time.
@@ -56,20 +56,20 @@ impl Live {
 }
 
 /// Reads. Where the probe has to wait before it first asks, this waits with it, and says so.
-pub async fn patiently(observer: &LiveObserver, clock: &Clock, wanted: &Wanted) -> Facts {
-    let facts = Box::pin(observer.observe(wanted)).await;
+pub async fn observe_when_ready(observer: &LiveObserver, clock: &Clock, expected: &Wanted) -> Facts {
+    let facts = Box::pin(observer.observe(expected)).await;
     let Some(left) = observer.first_probe_in() else { return facts };
     let seconds = left.as_secs() + 1;
     // The answer is wanted also where nobody listens to the talk.
-    let _ = terminal::talk(&format!("probe pod-log waits {seconds} s, until no old connection can answer\n"));
+    let _ = terminal::stderr(&format!("probe pod-log waits {seconds} s, until no old connection can answer\n"));
     clock.sleep(left).await;
-    Box::pin(observer.observe(wanted)).await
+    Box::pin(observer.observe(expected)).await
 }
 
 /// The error that a person sees: what is wrong, then what helps.
 #[derive(Debug, thiserror::Error)]
 #[error("{cause}\n  what helps: {}", cause.remedy())]
-pub struct CannotAsk {
+pub struct ConnectError {
     /// What is wrong.
     pub cause: ClientError,
 }

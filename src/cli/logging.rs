@@ -7,9 +7,9 @@ use tracing_subscriber::EnvFilter;
 
 /// Who talks.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Talker {
+pub enum LogProfile {
     /// A verb.
-    Verb,
+    Command,
     /// The service.
     Service,
     /// The service of the demo: what it warns of belongs to the night, and is told with it.
@@ -19,10 +19,10 @@ pub enum Talker {
 }
 
 /// Starts it. Quiet by default, since the answer of a verb is on stdout: `-v` informs, `-vv` debugs.
-pub fn start(verbose: u8, talker: Talker) {
+pub fn init(verbose: u8, profile: LogProfile) {
     let level = match verbose {
-        0 if talker == Talker::Sim => "off",
-        0 if talker == Talker::Demo => "error",
+        0 if profile == LogProfile::Sim => "off",
+        0 if profile == LogProfile::Demo => "error",
         0 => "warn",
         1 => "info",
         _ => "debug",
@@ -35,9 +35,9 @@ pub fn start(verbose: u8, talker: Talker) {
         // A log that cannot be written (a full disk) is said on stderr otherwise, which panics where that fails, too.
         .log_internal_errors(false);
     // A second start, as in tests, changes nothing.
-    let _ = match (talker == Talker::Service, std::io::stderr().is_terminal()) {
+    let _ = match (profile == LogProfile::Service, std::io::stderr().is_terminal()) {
         (true, true) => builder.try_init(),
         (true, false) => builder.json().try_init(),
-        (false, colours) => builder.with_ansi(colours).without_time().with_target(false).try_init(),
+        (false, colors) => builder.with_ansi(colors).without_time().with_target(false).try_init(),
     };
 }

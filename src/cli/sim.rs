@@ -2,18 +2,18 @@
 //!
 //! A seed is a night, whoever plays it: how many workers there are shows in nothing but the time.
 
-mod tell;
-mod work;
+mod output;
+mod workers;
 
 use clap::Args;
 use clap::builder::PossibleValuesParser;
 use maint_engine::client::install_crypto_provider;
-use maint_sim::batch::{self, Drawn};
+use maint_sim::batch::{self, SimulationCase};
 use maint_sim::faults::Family;
 use maint_sim::scenarios::Transport;
 
 use super::{Common, Exit, Failure, Output, terminal};
-use work::{Work, Worked};
+use workers::{Batch, BatchResults};
 
 /// What the exit codes mean here.
 const EXITS: &str = "\
@@ -58,32 +58,32 @@ impl Sim {
         let transport = if self.api_shell { Transport::Api } else { Transport::Typed };
         let jobs = self.jobs.map_or_else(|| std::thread::available_parallelism().map_or(1, usize::from), usize::from);
         let family = self.family.as_deref().and_then(Family::named);
-        let work = Work { transport, family, first: self.seed, last, jobs, tells: self.nights == 1 };
-        let mut worked = work.run().await?;
-        if !worked.interrupted {
-            worked.shrink(transport).await?;
+        let batch = Batch { transport, family, first: self.seed, last, jobs, with_timeline: self.nights == 1 };
+        let mut results = batch.run().await?;
+        if !results.interrupted {
+            results.shrink(transport).await?;
         }
         match common.output {
-            Output::Json => terminal::json(&tell::document(&work, &worked))?,
-            Output::Text => terminal::data(&tell::text(&work, &worked))?,
+            Output::Json => terminal::json(&output::document(&batch, &results))?,
+            Output::Text => terminal::stdout(&output::text(&batch, &results))?,
         }
-        Ok(exit(&worked))
+        Ok(exit(&results))
     }
 }
 
-fn exit(worked: &Worked) -> Exit {
-    if !worked.tally.bad.is_empty() {
-        Exit::PersonNeeded
-    } else if worked.interrupted {
+fn exit(results: &BatchResults) -> Exit {
+    if !results.tally.failed.is_empty() {
+        Exit::NeedsAttention
+    } else if results.interrupted {
         Exit::Interrupted
     } else {
-        Exit::Fine
+        Exit::Success
     }
 }
 
 /// Plays one night; how long that took the thread that did it.
-fn simulate(work: &Work, seed: u64) -> std::io::Result<(batch::Outcome, std::time::Duration)> {
-    let watch = work::Stopwatch::start();
-    let outcome = batch::simulate(work.transport, &Drawn::within(work.family, seed), work.tells)?;
+fn simulate(batch: &Batch, seed: u64) -> std::io::Result<(batch::Outcome, std::time::Duration)> {
+    let watch = workers::Stopwatch::start();
+    let outcome = batch::simulate(batch.transport, &SimulationCase::within(batch.family, seed), batch.with_timeline)?;
     Ok((outcome, watch.read()))
 }

@@ -3,26 +3,26 @@
 use std::io::{IsTerminal as _, Write as _};
 
 use super::{Color, Common};
-use crate::cli::output::{Glyphs, Paint};
+use crate::cli::output::{Glyphs, Style};
 
 /// Columns of the live line; a longer one would leave pieces of itself behind.
 const LIVE_COLUMNS: usize = 79;
 
 /// Writes data to stdout.
-pub fn data(text: &str) -> std::io::Result<()> {
+pub fn stdout(text: &str) -> std::io::Result<()> {
     let mut stdout = std::io::stdout().lock();
     stdout.write_all(text.as_bytes())?;
     stdout.flush()
 }
 
 /// Writes talk to stderr.
-pub fn talk(text: &str) -> std::io::Result<()> {
+pub fn stderr(text: &str) -> std::io::Result<()> {
     std::io::stderr().lock().write_all(text.as_bytes())
 }
 
 /// Writes a document for programs to stdout.
 pub fn json(document: &impl serde::Serialize) -> anyhow::Result<()> {
-    Ok(data(&format!("{}\n", serde_json::to_string_pretty(document)?))?)
+    Ok(stdout(&format!("{}\n", serde_json::to_string_pretty(document)?))?)
 }
 
 /// Lines on stderr, and a live one below them on a terminal.
@@ -38,7 +38,7 @@ impl Screen {
 
     pub fn line(&mut self, text: &str) -> std::io::Result<()> {
         self.clear()?;
-        talk(&format!("{text}\n"))
+        stderr(&format!("{text}\n"))
     }
 
     pub fn live(&mut self, text: &str) -> std::io::Result<()> {
@@ -47,7 +47,7 @@ impl Screen {
         }
         self.clear()?;
         self.shown = true;
-        talk(&text.chars().take(LIVE_COLUMNS).collect::<String>())
+        stderr(&text.chars().take(LIVE_COLUMNS).collect::<String>())
     }
 
     pub fn clear(&mut self) -> std::io::Result<()> {
@@ -57,17 +57,17 @@ impl Screen {
 
 impl Common {
     /// How text on stdout is painted.
-    pub fn paint(&self) -> Paint {
+    pub fn style(&self) -> Style {
         let glyphs = if self.ascii || !is_utf8() { Glyphs::Ascii } else { Glyphs::Unicode };
-        Paint { glyphs, colour: self.wants_colour(std::io::stdout().is_terminal()) }
+        Style { glyphs, color: self.wants_color(std::io::stdout().is_terminal()) }
     }
 
     /// Whether talk on stderr is coloured.
-    pub fn colours_talk(&self) -> bool {
-        self.wants_colour(std::io::stderr().is_terminal())
+    pub fn colors_stderr(&self) -> bool {
+        self.wants_color(std::io::stderr().is_terminal())
     }
 
-    fn wants_colour(&self, terminal: bool) -> bool {
+    fn wants_color(&self, terminal: bool) -> bool {
         match self.color {
             Color::Always => true,
             Color::Never => false,

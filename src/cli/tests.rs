@@ -10,8 +10,8 @@ use maint_core::config::Settings;
 use serde_json::{Value, json};
 
 use super::interrupt::Interrupts;
-use super::{Cli, Exit, Failure, Verb};
-use cluster::{Cluster, Fault, go, status};
+use super::{Cli, Command, Exit, Failure};
+use cluster::{Cluster, Fault, granted, status};
 
 #[test]
 fn the_command_line_is_consistent() {
@@ -34,16 +34,16 @@ async fn run_in(cluster: &Cluster, arguments: &[&str], interrupts: Interrupts, s
     let session = cluster.session(settings.clone());
     let interrupts = || Ok(interrupts);
     let done = match &cli.verb {
-        Verb::Reboot(verb) => match verb.wish(&settings) {
-            Ok((wish, scope)) => Box::pin(verb.on(&session, &cli.common, wish, &scope, interrupts)).await,
+        Command::Reboot(args) => match args.build_spec(&settings) {
+            Ok((spec, scope)) => Box::pin(args.run_in(&session, &cli.common, spec, &scope, interrupts)).await,
             Err(failure) => Err(failure.into()),
         },
-        Verb::Run(verb) => match verb.wish(&settings) {
-            Ok((wish, scope)) => Box::pin(verb.on(&session, &cli.common, wish, &scope, interrupts)).await,
+        Command::Run(args) => match args.build_spec(&settings) {
+            Ok((spec, scope)) => Box::pin(args.run_in(&session, &cli.common, spec, &scope, interrupts)).await,
             Err(failure) => Err(failure.into()),
         },
-        Verb::Resume(verb) => Box::pin(verb.on(&session, &cli.common, interrupts)).await,
-        Verb::Lock(super::lock::Lock::Release(verb)) => Box::pin(verb.on(&session, &cli.common)).await,
+        Command::Resume(args) => Box::pin(args.run_in(&session, &cli.common, interrupts)).await,
+        Command::Lock(super::lock::Lock::Release(args)) => Box::pin(args.run_in(&session, &cli.common)).await,
         _ => panic!("not one of these"),
     };
     match done {
@@ -56,22 +56,22 @@ const REBOOT: &[&str] = &["reboot", "worker2", "--yes", "--as", "anna", "--actio
 
 /// A leader that sets these statuses, one a look, and keeps the last.
 fn steps(statuses: Vec<Value>) -> impl FnMut(&mut Value, usize) + Send + 'static {
-    move |record, look| record["status"] = statuses[(look - 1).min(statuses.len() - 1)].clone()
+    move |record, poll| record["status"] = statuses[(poll - 1).min(statuses.len() - 1)].clone()
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reboot_is_asked_for_and_watched_to_its_end() {
+async fn reboot_creates_a_run_and_watches_it() {
     let rows = [
-        ("proven", "Succeeded", "Proven", Exit::Fine),
-        ("failed", "Failed", "DrainDeadline", Exit::PersonNeeded),
-        ("cancelled", "Cancelled", "StartTimeout", Exit::PersonNeeded),
-        ("held", "Held", "NodeNotBack", Exit::PersonNeeded),
+        ("proven", "Succeeded", "Proven", Exit::Success),
+        ("failed", "Failed", "DrainDeadline", Exit::NeedsAttention),
+        ("cancelled", "Cancelled", "StartTimeout", Exit::NeedsAttention),
+        ("held", "Held", "NodeNotBack", Exit::NeedsAttention),
     ];
-    for (row, phase, outcome, wanted) in rows {
+    for (row, phase, outcome, expected) in rows {
         let steps = steps(vec![status("Pending", ""), status("Draining", ""), status(phase, outcome)]);
         let cluster = Cluster::new().leader(steps);
-        assert_eq!(run(&cluster, REBOOT).await, (wanted, String::new()), "{row}");
-        let record = cluster.made(&[]);
+        assert_eq!(run(&cluster, REBOOT).await, (expected, String::new()), "{row}");
+        let record = cluster.created(&[]);
         let name = record["metadata"]["name"].as_str().expect("a name");
         assert_eq!((name.len(), &name[..8]), (13, "worker2-"), "{row}");
         let spec = &record["spec"];
@@ -82,20 +82,20 @@ async fn a_reboot_is_asked_for_and_watched_to_its_end() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_pending_record_is_superseded_before_the_new_one_is_made() {
+async fn supersedes_a_pending_run_before_creating_the_new_one() {
     let cluster = Cluster::new().record("old", "Pending").leader(steps(vec![status("Succeeded", "Proven")]));
-    assert_eq!(run(&cluster, REBOOT).await.0, Exit::Fine);
-    let new = cluster.made(&["old"]);
+    assert_eq!(run(&cluster, REBOOT).await.0, Exit::Success);
+    let new = cluster.created(&["old"]);
     assert_eq!(cluster.writes(), ["PATCH old supersededBy", "POST "]);
     assert_eq!(
-        cluster.made(&[new["metadata"]["name"].as_str().expect("a name")])["spec"]["supersededBy"],
+        cluster.created(&[new["metadata"]["name"].as_str().expect("a name")])["spec"]["supersededBy"],
         new["metadata"]["name"]
     );
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_stands_in_the_way_is_told_and_nothing_is_written() {
-    let forbidden = || Fault { method: "POST", part: "", code: 403, done: false };
+async fn reports_obstacles_without_writing() {
+    let forbidden = || Fault { method: "POST", part: "", code: 403, applied: false };
     let rows: Vec<(&str, Cluster, Exit, &str)> = vec![
         (
             "in flight",
@@ -119,21 +119,21 @@ async fn what_stands_in_the_way_is_told_and_nothing_is_written() {
         ),
         (
             "the nodes are forbidden",
-            Cluster::new().fault(Fault { method: "GET", part: "/api/v1/nodes", code: 403, done: false }),
+            Cluster::new().fault(Fault { method: "GET", part: "/api/v1/nodes", code: 403, applied: false }),
             Exit::Error,
             "you lack the right to list nodes",
         ),
         (
             "the nodes cannot be read",
-            Cluster::new().fault(Fault { method: "GET", part: "/api/v1/nodes", code: 500, done: false }),
+            Cluster::new().fault(Fault { method: "GET", part: "/api/v1/nodes", code: 500, applied: false }),
             Exit::Unknown,
             "cannot tell which nodes there are (server)",
         ),
     ];
-    for (row, cluster, exit, wanted) in rows {
+    for (row, cluster, exit, expected) in rows {
         let (got, text) = run(&cluster, REBOOT).await;
         assert_eq!(got, exit, "{row}: {text}");
-        assert!(text.contains(wanted), "{row}: {text}");
+        assert!(text.contains(expected), "{row}: {text}");
         let wrote: Vec<String> = cluster.writes().into_iter().filter(|line| line != "POST ").collect();
         assert!(wrote.is_empty(), "{row}: {wrote:?}");
     }
@@ -143,21 +143,21 @@ async fn what_stands_in_the_way_is_told_and_nothing_is_written() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_record_that_no_leader_takes_is_cancelled() {
+async fn cancels_a_run_that_no_leader_picks_up() {
     let cluster = Cluster::new();
-    assert_eq!(run(&cluster, REBOOT).await.0, Exit::WaitedTooLong);
-    let record = cluster.made(&[]);
+    assert_eq!(run(&cluster, REBOOT).await.0, Exit::TimedOut);
+    let record = cluster.created(&[]);
     assert_eq!(record["spec"]["cancel"]["by"], "anna");
     assert_eq!(record["spec"]["cancel"]["at"], "2026-11-30T01:00:30Z", "after 30 s");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_record_that_cannot_be_read_for_a_while_is_not_given_up() {
+async fn keeps_watching_through_read_errors() {
     let mut cluster = Cluster::new().leader(steps(vec![status("Draining", ""), status("Succeeded", "Proven")]));
     for _ in 0..100 {
-        cluster = cluster.fault(Fault { method: "GET", part: "worker2-", code: 0, done: false });
+        cluster = cluster.fault(Fault { method: "GET", part: "worker2-", code: 0, applied: false });
     }
-    assert_eq!(run(&cluster, REBOOT).await.0, Exit::Fine);
+    assert_eq!(run(&cluster, REBOOT).await.0, Exit::Success);
     assert_eq!(cluster.writes(), ["POST "]);
 }
 
@@ -178,37 +178,37 @@ async fn run_command_with(cluster: &Cluster, code: u8, interrupts: Interrupts) -
 }
 
 /// Says go until it is claimed, then goes on to the end once the command is over.
-fn patient(record: &mut Value, _: usize) {
+fn granting_leader(record: &mut Value, _: usize) {
     let spec = &record["spec"];
     record["status"] = match (&spec["claimed"], &spec["actionDone"], &spec["cancel"]) {
         (_, _, Value::Object(_)) => status("Cancelled", "Cancelled"),
-        (Value::Null, ..) => go("2026-11-30T02:00:00Z"),
+        (Value::Null, ..) => granted("2026-11-30T02:00:00Z"),
         (_, Value::Null, _) => status("Returning", ""),
         (_, done, _) if done["failed"] == json!(true) => status("Held", "ActionFailed"),
         _ => status("Succeeded", "Proven"),
     };
 }
 
-const CLAIMED: Fault = Fault { method: "PATCH", part: "claimed", code: 0, done: true };
+const CLAIMED: Fault = Fault { method: "PATCH", part: "claimed", code: 0, applied: true };
 
 #[tokio::test(start_paused = true)]
-async fn a_command_runs_once_and_its_end_is_said() {
-    let done = |code, done| Fault { method: "PATCH", part: "actionDone", code, done };
-    let claim = |code, done| Fault { code, done, ..CLAIMED };
+async fn runs_the_command_once_and_reports_its_result() {
+    let done = |code, done| Fault { method: "PATCH", part: "actionDone", code, applied: done };
+    let claim = |code, done| Fault { code, applied: done, ..CLAIMED };
     let rows: Vec<(&str, Vec<Fault>, u8, Exit, usize)> = vec![
-        ("all well", vec![], 0, Exit::Fine, 1),
-        ("the command fails", vec![], 3, Exit::PersonNeeded, 1),
-        ("somebody wrote first: judged anew", vec![claim(409, false)], 0, Exit::Fine, 1),
-        ("the claim's answer is lost", vec![claim(0, true)], 0, Exit::Fine, 1),
-        ("the claim is lost", vec![claim(0, false), claim(500, false)], 0, Exit::Fine, 1),
+        ("all well", vec![], 0, Exit::Success, 1),
+        ("the command fails", vec![], 3, Exit::NeedsAttention, 1),
+        ("somebody wrote first: judged anew", vec![claim(409, false)], 0, Exit::Success, 1),
+        ("the claim's answer is lost", vec![claim(0, true)], 0, Exit::Success, 1),
+        ("the claim is lost", vec![claim(0, false), claim(500, false)], 0, Exit::Success, 1),
         ("the claim is refused", vec![claim(422, false)], 0, Exit::Error, 0),
-        ("the end is heard at the third try", vec![done(0, false), done(503, false)], 0, Exit::Fine, 1),
+        ("the end is heard at the third try", vec![done(0, false), done(503, false)], 0, Exit::Success, 1),
     ];
-    for (row, faults, code, wanted, times) in rows {
-        let cluster = faults.into_iter().fold(Cluster::new().leader(patient), Cluster::fault);
+    for (row, faults, code, expected, times) in rows {
+        let cluster = faults.into_iter().fold(Cluster::new().leader(granting_leader), Cluster::fault);
         let (exit, text, ran) = run_command(&cluster, code).await;
-        assert_eq!((exit, ran), (wanted, times), "{row}: {text}");
-        let record = cluster.made(&[]);
+        assert_eq!((exit, ran), (expected, times), "{row}: {text}");
+        let record = cluster.created(&[]);
         assert_eq!(record["spec"]["commandWaits"], json!(true), "{row}");
         assert_eq!(record["spec"]["cancel"].is_null(), times == 1, "{row}: else the leader would wait for ever");
         if times == 1 {
@@ -219,61 +219,61 @@ async fn a_command_runs_once_and_its_end_is_said() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_claim_is_lost_to_whoever_was_first() {
-    let mut looks = 0;
+async fn the_first_claim_wins() {
+    let mut polls = 0;
     let cluster = Cluster::new().leader(move |record, _| {
-        looks += 1;
-        record["status"] = go("2026-11-30T02:00:00Z");
-        if looks == 3 {
+        polls += 1;
+        record["status"] = granted("2026-11-30T02:00:00Z");
+        if polls == 3 {
             record["spec"]["claimed"] = json!({"by": "ben", "at": "2026-11-30T01:00:02Z"});
         }
-        if looks < 3 {
+        if polls < 3 {
             // It changes at every look, so that no compare-and-swap can hit.
-            record["status"]["greenSweeps"] = json!(looks);
+            record["status"]["greenSweeps"] = json!(polls);
         }
     });
-    let cluster = (0..2).fold(cluster, |cluster, _| cluster.fault(Fault { code: 409, done: false, ..CLAIMED }));
+    let cluster = (0..2).fold(cluster, |cluster, _| cluster.fault(Fault { code: 409, applied: false, ..CLAIMED }));
     let (exit, _, ran) = run_command(&cluster, 0).await;
     assert_eq!((exit, ran), (Exit::Conflict, 0));
-    assert_eq!(cluster.made(&[])["spec"]["claimed"]["by"], "ben");
+    assert_eq!(cluster.created(&[])["spec"]["claimed"]["by"], "ben");
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_valid_go_the_command_never_runs() {
-    let end = |look, record: &mut Value, first: Value| {
-        record["status"] = if look < 5 { first } else { status("Cancelled", "HandoverTimeout") };
+async fn never_runs_the_command_without_a_valid_grant() {
+    let end = |poll, record: &mut Value, first: Value| {
+        record["status"] = if poll < 5 { first } else { status("Cancelled", "HandoverTimeout") };
     };
     let rows: Vec<(&str, Cluster, Exit)> = vec![
         (
             "it ended before",
-            Cluster::new().leader(move |r, look| end(look, r, status("Draining", ""))),
-            Exit::PersonNeeded,
+            Cluster::new().leader(move |r, poll| end(poll, r, status("Draining", ""))),
+            Exit::NeedsAttention,
         ),
         (
             "the go was over",
-            Cluster::new().leader(move |r, look| end(look, r, go("2026-11-30T01:00:00Z"))),
-            Exit::PersonNeeded,
+            Cluster::new().leader(move |r, poll| end(poll, r, granted("2026-11-30T01:00:00Z"))),
+            Exit::NeedsAttention,
         ),
-        ("no leader", Cluster::new(), Exit::WaitedTooLong),
+        ("no leader", Cluster::new(), Exit::TimedOut),
         (
             "rebooted elsewhere and proven",
             Cluster::new().leader(steps(vec![status("Succeeded", "RebootedElsewhere")])),
-            Exit::PersonNeeded,
+            Exit::NeedsAttention,
         ),
     ];
-    for (row, cluster, wanted) in rows {
+    for (row, cluster, expected) in rows {
         let (exit, text, ran) = run_command(&cluster, 0).await;
-        assert_eq!((exit, ran), (wanted, 0), "{row}: {text}");
-        assert!(cluster.made(&[])["spec"]["claimed"].is_null(), "{row}");
+        assert_eq!((exit, ran), (expected, 0), "{row}: {text}");
+        assert!(cluster.created(&[])["spec"]["claimed"].is_null(), "{row}");
     }
-    let booted = Cluster::new().leader(move |r, look| end(look, r, go("2026-11-30T02:00:00Z")));
+    let booted = Cluster::new().leader(move |r, poll| end(poll, r, granted("2026-11-30T02:00:00Z")));
     booted.boot("b2");
     assert_eq!(run_command(&booted, 0).await.2, 0, "another boot than the go's");
-    assert!(booted.made(&[])["spec"]["claimed"].is_null());
+    assert!(booted.created(&[])["spec"]["claimed"].is_null());
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_interrupt_leaves_a_reboot_and_calls_off_a_command_that_nobody_would_run() {
+async fn an_interrupt_keeps_a_reboot_but_cancels_an_unclaimed_command() {
     let cluster = Cluster::new().leader(steps(vec![status("Draining", "")]));
     assert_eq!(run_with(&cluster, REBOOT, Interrupts::one()).await, (Exit::Interrupted, String::new()));
     assert_eq!(cluster.writes(), ["POST "], "the run goes on");
@@ -281,33 +281,33 @@ async fn an_interrupt_leaves_a_reboot_and_calls_off_a_command_that_nobody_would_
     let waits = Cluster::new().leader(steps(vec![status("Draining", "")]));
     let (exit, text, ran) = run_command_with(&waits, 0, Interrupts::one()).await;
     assert_eq!((exit, ran), (Exit::Interrupted, 0), "{text}");
-    assert!(waits.made(&[])["spec"]["cancel"]["by"].as_str().is_some_and(|by| by.starts_with("anna ")));
+    assert!(waits.created(&[])["spec"]["cancel"]["by"].as_str().is_some_and(|by| by.starts_with("anna ")));
 
     // With the go at the first look the command is claimed before anything is heard; its end is said all the same.
-    let runs = Cluster::new().leader(patient);
+    let runs = Cluster::new().leader(granting_leader);
     let (exit, text, ran) = run_command_with(&runs, 0, Interrupts::one()).await;
-    assert_eq!((exit, ran), (Exit::Fine, 1), "{text}");
-    assert_eq!(runs.made(&[])["spec"]["actionDone"]["failed"], Value::Null);
+    assert_eq!((exit, ran), (Exit::Success, 1), "{text}");
+    assert_eq!(runs.created(&[])["spec"]["actionDone"]["failed"], Value::Null);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_resumed_run_is_watched_from_the_word_on() {
-    let hears = |outcome: &'static str, phase: &'static str| {
-        move |record: &mut Value, look: usize| {
-            if !record["spec"]["resume"].is_null() && look > 3 {
+async fn resume_wait_watches_the_run() {
+    let resumes = |outcome: &'static str, phase: &'static str| {
+        move |record: &mut Value, poll: usize| {
+            if !record["spec"]["resume"].is_null() && poll > 3 {
                 record["status"] = status(phase, outcome);
                 record["status"]["stepStartedAt"] = json!("2026-11-30T01:00:05Z");
             }
         }
     };
     let rows: Vec<(&str, Cluster, Exit)> = vec![
-        ("proven", Cluster::new().leader(hears("Proven", "Succeeded")), Exit::Fine),
-        ("held again", Cluster::new().leader(hears("NotVerified", "Held")), Exit::PersonNeeded),
-        ("nobody hears", Cluster::new(), Exit::WaitedTooLong),
+        ("proven", Cluster::new().leader(resumes("Proven", "Succeeded")), Exit::Success),
+        ("held again", Cluster::new().leader(resumes("NotVerified", "Held")), Exit::NeedsAttention),
+        ("nobody hears", Cluster::new(), Exit::TimedOut),
     ];
-    for (row, cluster, wanted) in rows {
+    for (row, cluster, expected) in rows {
         let cluster = cluster.record("r", "Held");
-        assert_eq!(run(&cluster, &["resume", "r", "--wait", "--as", "anna"]).await.0, wanted, "{row}");
+        assert_eq!(run(&cluster, &["resume", "r", "--wait", "--as", "anna"]).await.0, expected, "{row}");
         assert_eq!(cluster.writes(), ["PATCH r resume"], "{row}: the word, and nothing else");
     }
     let moving = Cluster::new().record("r", "Draining");

@@ -6,19 +6,19 @@ use maint_core::jiff::{SignedDuration, Span, SpanRelativeTo, Timestamp};
 ///
 /// # Errors
 /// In words, for clap.
-pub fn length(text: &str) -> Result<SignedDuration, String> {
+pub fn parse_duration(text: &str) -> Result<SignedDuration, String> {
     let span: Span = text.parse().map_err(|_| "wanted a duration such as 90s, 10m or 1h30m".to_owned())?;
-    let length = span
+    let duration = span
         .to_duration(SpanRelativeTo::days_are_24_hours())
         .map_err(|_| "wanted a duration in days, hours, minutes or seconds".to_owned())?;
-    if length < SignedDuration::from_secs(1) { Err("wanted at least 1s".to_owned()) } else { Ok(length) }
+    if duration < SignedDuration::from_secs(1) { Err("wanted at least 1s".to_owned()) } else { Ok(duration) }
 }
 
 /// An instant.
 ///
 /// # Errors
 /// In words, for clap.
-pub fn instant(text: &str) -> Result<Timestamp, String> {
+pub fn parse_timestamp(text: &str) -> Result<Timestamp, String> {
     text.parse().map_err(|_| "wanted a time with its zone, such as 2026-12-05T01:00:00Z".to_owned())
 }
 
@@ -38,7 +38,7 @@ impl std::str::FromStr for Until {
         if let Ok(at) = text.parse() {
             return Ok(Self::At(at));
         }
-        length(text).map(Self::For).map_err(|_| {
+        parse_duration(text).map(Self::For).map_err(|_| {
             "wanted a time with its zone such as 2026-12-05T08:00:00Z, or a duration such as 8h".to_owned()
         })
     }
@@ -52,7 +52,7 @@ impl Until {
     pub fn instant(self, now: Timestamp) -> Result<Timestamp, String> {
         let at = match self {
             Self::At(at) => at,
-            Self::For(length) => now.checked_add(length).map_err(|_| "--until is too far away".to_owned())?,
+            Self::For(duration) => now.checked_add(duration).map_err(|_| "--until is too far away".to_owned())?,
         };
         if at <= now {
             return Err(format!("--until {at} is over already: it is {now}"));
@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths() {
+    fn parses_durations() {
         let rows = [
             ("90s", Some(90)),
             ("10m", Some(600)),
@@ -83,12 +83,12 @@ mod tests {
             ("", None),
         ];
         for (text, seconds) in rows {
-            assert_eq!(length(text).ok().map(|length| length.as_secs()), seconds, "{text}");
+            assert_eq!(parse_duration(text).ok().map(|duration| duration.as_secs()), seconds, "{text}");
         }
     }
 
     #[test]
-    fn ends() {
+    fn parses_until() {
         let now: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
         let rows = [
             ("8h", Some("2026-11-30T09:00:00Z")),
@@ -100,9 +100,9 @@ mod tests {
             ("2026-12-05T08:00:00", None),
             ("tomorrow", None),
         ];
-        for (text, wanted) in rows {
+        for (text, expected) in rows {
             let got = text.parse::<Until>().and_then(|until| until.instant(now));
-            assert_eq!(got.ok().map(|at| at.to_string()).as_deref(), wanted, "{text}");
+            assert_eq!(got.ok().map(|at| at.to_string()).as_deref(), expected, "{text}");
         }
     }
 }

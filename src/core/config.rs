@@ -37,7 +37,7 @@ pub use notify::{Notify, NotifyError, SecretSource, SlackReceiver, WebhookReceiv
 pub use parse::{ConfigError, ConfigErrors};
 pub use run::{RunSettings, WhenHealed};
 pub use scope::{Scope, ScopeSettings};
-pub use window::{Length, Mode, TimeOfDay, Weekday, Window, Zone};
+pub use window::{Mode, TimeOfDay, Weekday, Window, WindowDuration, Zone};
 pub use workloads::{Database, Workloads};
 
 /// All settings.

@@ -8,7 +8,7 @@ mod actions;
 mod installation;
 mod leftovers;
 mod lock;
-mod rights;
+mod permissions;
 mod settings;
 
 use std::collections::BTreeSet;
@@ -39,7 +39,7 @@ crate::api::names! {
     /// A family of checks.
     FamilyId, "check", {
         /// What maint itself may read.
-        Rights = "rights",
+        Permissions = "rights",
         /// Where kured runs.
         Installation = "kured-installation",
         /// What kured was told.
@@ -62,16 +62,16 @@ pub struct Family {
     /// What it reads.
     pub reads: &'static [SourceId],
     /// The checks; at least one answer.
-    pub check: fn(&Input<'_>) -> Vec<Answer>,
+    pub check: fn(&Input<'_>) -> Vec<CheckResult>,
 }
 
 /// All families, in the order of every output.
 pub const FAMILIES: &[Family] =
-    &[rights::FAMILY, installation::FAMILY, settings::FAMILY, lock::FAMILY, leftovers::FAMILY, actions::FAMILY];
+    &[permissions::FAMILY, installation::FAMILY, settings::FAMILY, lock::FAMILY, leftovers::FAMILY, actions::FAMILY];
 
 /// One answer.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Answer {
+pub struct CheckResult {
     /// How it is.
     pub status: Status,
     /// The reason, where it is not fine and there is a runbook.
@@ -84,7 +84,7 @@ pub struct Answer {
     pub remedy: Vec<String>,
 }
 
-impl Answer {
+impl CheckResult {
     fn new(status: Status, reason: Option<Reason>, message: impl Into<String>) -> Self {
         Self { status, reason, message: message.into(), evidence: Vec::new(), remedy: Vec::new() }
     }
@@ -116,14 +116,14 @@ pub fn sources() -> BTreeSet<SourceId> {
 
 /// Asks all families.
 #[must_use]
-pub fn examine(input: &Input<'_>) -> Vec<(&'static Family, Vec<Answer>)> {
+pub fn examine(input: &Input<'_>) -> Vec<(&'static Family, Vec<CheckResult>)> {
     FAMILIES.iter().map(|family| (family, (family.check)(input))).collect()
 }
 
 /// The good items of a list; what could not be read becomes answers.
-fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, answers: &mut Vec<Answer>) -> Option<Vec<&'a T>> {
+fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, results: &mut Vec<CheckResult>) -> Option<Vec<&'a T>> {
     let failed = |why: String| {
-        Answer::new(Status::Unknown, Some(Reason::ObservationFailed), format!("{source} could not be read: {why}"))
+        CheckResult::new(Status::Unknown, Some(Reason::ObservationFailed), format!("{source} could not be read: {why}"))
             .with(Evidence::new(source.as_str(), "read", "no answer", "a list"))
     };
     match listed {
@@ -132,8 +132,8 @@ fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, answers: &mut Vec<Answer
             for item in value {
                 match item {
                     Item::Good(one) => good.push(one),
-                    Item::Malformed(bad) => answers.push(
-                        Answer::new(Status::Unknown, Some(Reason::ObservationMalformed), bad.to_string())
+                    Item::Malformed(bad) => results.push(
+                        CheckResult::new(Status::Unknown, Some(Reason::ObservationMalformed), bad.to_string())
                             .with(Evidence::new(&bad.object, &bad.path, &bad.problem, "a readable field")),
                     ),
                 }
@@ -141,48 +141,48 @@ fn read<'a, T>(source: SourceId, listed: &'a Listed<T>, answers: &mut Vec<Answer
             Some(good)
         }
         Observation::Failed { kind, detail, .. } => {
-            answers.push(failed(format!("{kind}: {detail}")));
+            results.push(failed(format!("{kind}: {detail}")));
             None
         }
         Observation::Absent { .. } => {
-            answers.push(failed("the API says that the kind does not exist, and it is built in".to_owned()));
+            results.push(failed("the API says that the kind does not exist, and it is built in".to_owned()));
             None
         }
         Observation::NotAsked => {
-            answers.push(failed("nothing asked for it".to_owned()));
+            results.push(failed("nothing asked for it".to_owned()));
             None
         }
     }
 }
 
 /// What several families read, as far as it could be read; what could not is told by each.
-struct View<'a> {
+struct KuredObjects<'a> {
     daemon_sets: Option<Vec<&'a DaemonSet>>,
     pods: Option<Vec<&'a KuredPod>>,
     nodes: Option<Vec<&'a Node>>,
 }
 
-impl<'a> View<'a> {
-    fn of(input: &Input<'a>, answers: &mut Vec<Answer>) -> Self {
+impl<'a> KuredObjects<'a> {
+    fn of(input: &Input<'a>, results: &mut Vec<CheckResult>) -> Self {
         let facts = input.facts;
         Self {
-            daemon_sets: read(SourceId::DaemonSets, &facts.daemon_sets, answers),
-            pods: read(SourceId::KuredPods, &facts.kured_pods, answers),
-            nodes: read(SourceId::Nodes, &facts.nodes, answers),
+            daemon_sets: read(SourceId::DaemonSets, &facts.daemon_sets, results),
+            pods: read(SourceId::KuredPods, &facts.kured_pods, results),
+            nodes: read(SourceId::Nodes, &facts.nodes, results),
         }
     }
 }
 
 /// The records of maint. Without their CRD there are none.
-fn records<'a>(input: &Input<'a>, answers: &mut Vec<Answer>) -> Vec<&'a Maintenance> {
+fn maintenances<'a>(input: &Input<'a>, results: &mut Vec<CheckResult>) -> Vec<&'a Maintenance> {
     match &input.facts.maintenances {
         Observation::Absent { .. } => Vec::new(),
-        listed => read(SourceId::Maintenances, listed, answers).unwrap_or_default(),
+        listed => read(SourceId::Maintenances, listed, results).unwrap_or_default(),
     }
 }
 
 /// `worker1, worker2, worker3 and 4 more`
-fn named<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
+fn list_names<'a>(names: impl IntoIterator<Item = &'a str>) -> String {
     const SHOWN: usize = 5;
     let names: Vec<&str> = names.into_iter().collect();
     let shown = names.iter().take(SHOWN).copied().collect::<Vec<_>>().join(", ");

@@ -8,15 +8,15 @@
 //! Budgets are asked before an eviction is sent, in the server's own order (`leave`): what would be refused is not
 //! sent. Whatever could not be read, or is not understood, may not go.
 
-mod answer;
-mod answers;
-mod awaits;
 mod budgets;
 mod classify;
+mod eviction;
+mod history;
 mod next;
 mod operator;
 mod plan;
 mod rules;
+mod triggers;
 mod view;
 mod wait;
 mod warnings;
@@ -27,17 +27,17 @@ mod model;
 #[cfg(test)]
 mod testing;
 
-pub use answer::{Answer, Answered, Eviction, Lane, Origin};
-pub use answers::Answers;
-pub use awaits::Awaits;
-pub use budgets::{BudgetLook, Leave, Refusal, Verdict};
-pub use classify::{Class, Never, Stay};
-pub use next::{MOST_IN_A_STEP, Next, next};
+pub use budgets::{BudgetSummary, BudgetVerdict, EvictionCheck, Refusal};
+pub use classify::{Disposition, StayReason, UnevictableReason};
+pub use eviction::{Eviction, EvictionQueue, EvictionResponse, EvictionResult, PodOrigin};
+pub use history::EvictionHistory;
+pub use next::{DrainStep, MAX_EVICTIONS_PER_STEP, next_step};
 pub use operator::Operator;
 pub use plan::length;
-pub use plan::{DrainPlan, NeverPod, PlannedPod, PlannedWave, StayingPod};
-pub use rules::{SaidBy, Treatment};
-pub use view::{Entry, Question, View};
-pub use wait::{HeldBy, Wait, Waiting};
+pub use plan::{DrainPlan, PlannedPod, PlannedWave, StayingPod, UnevictablePod};
+pub use rules::{Treatment, TreatmentSource};
+pub use triggers::DrainTriggers;
+pub use view::{DrainInput, DrainView, PodEntry};
+pub use wait::{BlockedBy, WaitReason, WaitingPod};
 pub use warnings::{Warning, WarningKind};
 pub use waves::{Wave, WaveKind};

@@ -17,9 +17,9 @@
 //! One request is in flight at a time. Times are durations of the candidate's monotonic clock since an origin of its
 //! own; wall time is only written down for people.
 
-mod answer;
 mod availability;
 mod lease;
+mod response;
 #[cfg(test)]
 mod simulation;
 #[cfg(test)]
@@ -30,7 +30,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 pub use availability::{Availability, Outage};
-pub use lease::{BadElection, LeaseRecord, Limits, Seen, Term, Version};
+pub use lease::{InvalidTiming, LeaseRecord, LeaseTiming, ObservedLease, Term, Version};
 
 /// What happened.
 #[derive(Debug, Clone)]
@@ -49,7 +49,7 @@ pub enum EventKind {
     /// It is time to look again, or the leader's validity ended.
     Wake,
     /// The answer to the one request in flight.
-    Answer(Answer),
+    Response(LeaseResponse),
     /// While true, the candidate takes only a Lease that nobody renewed for its whole duration, not a released one.
     Abstain(bool),
     /// A term seen elsewhere, as in records: the next tenure must have a higher one.
@@ -60,9 +60,9 @@ pub enum EventKind {
 
 /// An answer of the API.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Answer {
+pub enum LeaseResponse {
     /// The Lease as it was read or written.
-    Seen(Seen),
+    Lease(ObservedLease),
     /// There is none.
     NotFound,
     /// Another write came first (409).
@@ -160,24 +160,24 @@ const RELEASE_ATTEMPTS: u32 = 2;
 #[derive(Debug, Clone)]
 pub struct State {
     identity: String,
-    limits: Limits,
-    observed: Option<Observed>,
+    limits: LeaseTiming,
+    observed: Option<LastObservation>,
     in_flight: Option<InFlight>,
     tenure: Option<Tenure>,
     abstains: bool,
     /// The version in `observed` may be outdated by a write of ours whose answer was lost.
     must_observe: bool,
     /// Attempts to give the Lease up, while that is wanted.
-    leaving: Option<u32>,
+    release_attempts: Option<u32>,
     known_term: Term,
     last_read: Duration,
-    over: bool,
+    lost: bool,
 }
 
 #[derive(Debug, Clone)]
-struct Observed {
+struct LastObservation {
     /// None: seen absent.
-    lease: Option<Seen>,
+    lease: Option<ObservedLease>,
     /// When this version was seen first.
     since: Duration,
 }
@@ -187,7 +187,7 @@ struct InFlight {
     request: Request,
     sent: Duration,
     /// The term that it asks for, if it is to begin a tenure.
-    takes: Option<Term>,
+    acquires: Option<Term>,
     releases: bool,
 }
 
@@ -202,7 +202,7 @@ impl State {
     /// A candidate that knows nothing yet. The identity must be this process's alone: its own earlier Lease, seen by a
     /// restarted process, is somebody else's.
     #[must_use]
-    pub fn new(identity: impl Into<String>, limits: Limits) -> Self {
+    pub fn new(identity: impl Into<String>, limits: LeaseTiming) -> Self {
         Self {
             identity: identity.into(),
             limits,
@@ -211,10 +211,10 @@ impl State {
             tenure: None,
             abstains: false,
             must_observe: false,
-            leaving: None,
+            release_attempts: None,
             known_term: Term::default(),
             last_read: Duration::ZERO,
-            over: false,
+            lost: false,
         }
     }
 
@@ -226,8 +226,8 @@ impl State {
 
     /// The tenure was lost: nothing more will be done.
     #[must_use]
-    pub const fn is_over(&self) -> bool {
-        self.over
+    pub const fn is_lost(&self) -> bool {
+        self.lost
     }
 }
 
@@ -235,12 +235,12 @@ impl State {
 #[must_use]
 pub fn step(mut state: State, event: Event) -> (State, Vec<Action>) {
     let Event { at, wall, kind } = event;
-    let actions = if state.over { Vec::new() } else { state.on(at, wall, kind) };
+    let actions = if state.lost { Vec::new() } else { state.handle(at, wall, kind) };
     (state, actions)
 }
 
 impl State {
-    fn on(&mut self, at: Duration, wall: Timestamp, kind: EventKind) -> Vec<Action> {
+    fn handle(&mut self, at: Duration, wall: Timestamp, kind: EventKind) -> Vec<Action> {
         // Before anything else, also before a late good answer: work that was guarded has been told to stop by now.
         if self.valid_until().is_some_and(|until| at >= until) {
             return self.expire(at);
@@ -255,13 +255,13 @@ impl State {
                 Vec::new()
             }
             EventKind::Release => {
-                self.leaving = Some(self.leaving.unwrap_or(0));
-                if self.in_flight.is_some() { Vec::new() } else { self.leave(at, wall) }
+                self.release_attempts = Some(self.release_attempts.unwrap_or(0));
+                if self.in_flight.is_some() { Vec::new() } else { self.release(at, wall) }
             }
             EventKind::Wake if self.in_flight.is_some() => Vec::new(),
             EventKind::Wake => self.attempt(at, wall),
-            EventKind::Answer(answer) => match self.in_flight.take() {
-                Some(request) => self.on_answer(at, wall, &request, answer),
+            EventKind::Response(response) => match self.in_flight.take() {
+                Some(request) => self.on_response(at, wall, &request, response),
                 None => Vec::new(),
             },
         }
@@ -269,17 +269,17 @@ impl State {
 
     fn expire(&mut self, at: Duration) -> Vec<Action> {
         self.in_flight = None;
-        if self.leaving.is_some() {
-            return self.left(at, false);
+        if self.release_attempts.is_some() {
+            return self.finish_release(at, false);
         }
         self.lose(Lost::NotRenewed(self.limits.renew_deadline))
     }
 
     fn lose(&mut self, why: Lost) -> Vec<Action> {
         self.tenure = None;
-        self.over = true;
+        self.lost = true;
         // A wanted release has nothing left to give up; its work has stopped before.
-        if self.leaving.take().is_some() {
+        if self.release_attempts.take().is_some() {
             return vec![Action::Released { confirmed: false }, Action::Lost(why)];
         }
         vec![Action::Lost(why)]
@@ -287,16 +287,16 @@ impl State {
 
     /// The next request of a candidate that waits or renews.
     fn attempt(&mut self, at: Duration, wall: Timestamp) -> Vec<Action> {
-        match (self.tenure, self.seen_lease()) {
-            (Some(tenure), Some(seen)) if !self.must_observe => self.write_ours(at, wall, tenure, seen),
-            _ => vec![self.send(at, InFlight { request: Request::Get, sent: at, takes: None, releases: false })],
+        match (self.tenure, self.observed_lease()) {
+            (Some(tenure), Some(lease)) if !self.must_observe => self.renew_or_release(at, wall, tenure, lease),
+            _ => vec![self.send(at, InFlight { request: Request::Get, sent: at, acquires: None, releases: false })],
         }
     }
 
     /// Renews, or gives up if that is wanted.
-    fn write_ours(&mut self, at: Duration, wall: Timestamp, tenure: Tenure, seen: Seen) -> Vec<Action> {
-        let releases = self.leaving.is_some();
-        if let Some(attempts) = &mut self.leaving {
+    fn renew_or_release(&mut self, at: Duration, wall: Timestamp, tenure: Tenure, lease: ObservedLease) -> Vec<Action> {
+        let releases = self.release_attempts.is_some();
+        if let Some(attempts) = &mut self.release_attempts {
             *attempts += 1;
         }
         let record = LeaseRecord {
@@ -306,12 +306,12 @@ impl State {
             acquired: tenure.acquired,
             renewed: Some(wall),
         };
-        let request = Request::Update(record, seen.version);
-        vec![self.send(at, InFlight { request, sent: at, takes: None, releases })]
+        let request = Request::Update(record, lease.version);
+        vec![self.send(at, InFlight { request, sent: at, acquires: None, releases })]
     }
 
     /// Begins a tenure with a Lease that may be taken, or claims one that is not there.
-    fn take(&mut self, at: Duration, wall: Timestamp, seen: Option<Seen>) -> Vec<Action> {
+    fn acquire(&mut self, at: Duration, wall: Timestamp, lease: Option<ObservedLease>) -> Vec<Action> {
         let record = LeaseRecord {
             holder: self.identity.clone(),
             term: self.known_term,
@@ -320,26 +320,28 @@ impl State {
             renewed: Some(wall),
         };
         let term = self.known_term.next();
-        let (request, takes) = match seen {
-            Some(seen) => (Request::Update(LeaseRecord { term, ..record }, seen.version), Some(term)),
+        let (request, acquires) = match lease {
+            Some(lease) => (Request::Update(LeaseRecord { term, ..record }, lease.version), Some(term)),
             None => (Request::Create(record), None),
         };
-        vec![self.send(at, InFlight { request, sent: at, takes, releases: false })]
+        vec![self.send(at, InFlight { request, sent: at, acquires, releases: false })]
     }
 
     /// Gives the Lease up, or says that there is nothing to give up.
-    fn leave(&mut self, at: Duration, wall: Timestamp) -> Vec<Action> {
+    fn release(&mut self, at: Duration, wall: Timestamp) -> Vec<Action> {
         match self.tenure {
-            None => self.left(at, true),
-            Some(_) if self.leaving.is_some_and(|attempts| attempts >= RELEASE_ATTEMPTS) => self.left(at, false),
+            None => self.finish_release(at, true),
+            Some(_) if self.release_attempts.is_some_and(|attempts| attempts >= RELEASE_ATTEMPTS) => {
+                self.finish_release(at, false)
+            }
             Some(_) => self.attempt(at, wall),
         }
     }
 
     /// After giving up: the candidate waits like any other.
-    fn left(&mut self, at: Duration, confirmed: bool) -> Vec<Action> {
+    fn finish_release(&mut self, at: Duration, confirmed: bool) -> Vec<Action> {
         self.tenure = None;
-        self.leaving = None;
+        self.release_attempts = None;
         let next = at.saturating_add(self.limits.retry);
         vec![Action::Released { confirmed }, Action::WakeAt { at: next, jitter_percent: JITTER_PERCENT }]
     }
@@ -351,7 +353,7 @@ impl State {
         Action::Send { request, limit: left.min(ATTEMPT_LIMIT) }
     }
 
-    fn seen_lease(&self) -> Option<Seen> {
+    fn observed_lease(&self) -> Option<ObservedLease> {
         self.observed.as_ref().and_then(|observed| observed.lease.clone())
     }
 }

@@ -46,7 +46,7 @@ mod webhooks;
 pub use alert::Alert;
 pub use canary_pod::CanaryPod;
 pub use cilium_node::CiliumNode;
-pub use common::{Condition, Identity, Metadata, OwnerReference, Pairs, TriState};
+pub use common::{Condition, Metadata, MinimalMetadata, OwnerReference, SmallMap, TriState};
 pub use config_map::ConfigMap;
 pub use daemon_set::{Container, DaemonSet};
 pub use deployment::Deployment;
@@ -61,17 +61,17 @@ pub use mount::Mount;
 pub use node::{Distribution, Node, Taint};
 pub use observation::{FailureKind, Item, Listed, Malformed, Observation};
 pub use persistent_volume::PersistentVolume;
-pub use pod::{Cause, Diagnosis, EmptyDir, Exit, Place, Pod};
+pub use pod::{Cause, Diagnosis, EmptyDir, Exit, Placement, Pod};
 pub use pod_disruption_budget::{PodDisruptionBudget, UnhealthyPolicy};
 pub use pod_selector::PodSelector;
 pub use read::Fields;
 pub use replica_set::ReplicaSet;
-pub use resources::{Demand, Resources};
+pub use resources::{PodRequirements, Resources};
 pub use service::Service;
 pub use source::{InDump, LiveRead, Namespaces, Source, SourceSpec, spec_of};
 pub use stateful_set::StatefulSet;
 pub use volume_attachment::VolumeAttachment;
-pub use webhooks::{ClosedWebhook, Webhooks};
+pub use webhooks::{FailClosedWebhook, Webhooks};
 
 use crate::api::source_table;
 use crate::matrix::{ApiServer, Matrix};
@@ -92,7 +92,7 @@ macro_rules! declare_facts {
             /// The alerts that fire, where the settings say whom to ask.
             pub alerts: Listed<Alert>,
             /// What the questions of custom gates were answered with.
-            pub custom: custom::Answers,
+            pub custom: custom::CustomResults,
         }
 
         impl Facts {
@@ -104,7 +104,7 @@ macro_rules! declare_facts {
             /// Fills every list that `check` reads; `target_pods` with those of all nodes. What only a run asks (`action_pods`,
             /// `canary_pods`, `unscheduled_pods`, `own_pods`, `workload_pods`) and what only a live cluster answers
             /// (`api_servers`, `matrix`, `alerts`) is left as it is.
-            pub fn fill(&mut self, from: &mut impl Fill) {
+            pub fn fill(&mut self, from: &mut impl ListSource) {
                 $(match InDump::$dump {
                     InDump::Required => self.$field = from.list(&<$type>::$spec),
                     InDump::Optional => self.$field = from.list_optional(&<$type>::$spec),
@@ -123,13 +123,13 @@ pub trait ListVisitor<'a> {
 }
 
 /// Something that can list a source without waiting: a dump, a world in memory.
-pub trait Fill {
+pub trait ListSource {
     /// The items of one row, or why there are none. One kind may have several rows, see [`SourceSpec`].
-    fn list<S: Source>(&mut self, row: &SourceSpec) -> Listed<S>;
+    fn list<S: Source>(&mut self, spec: &SourceSpec) -> Listed<S>;
 
     /// Lists a source that is [`InDump::Optional`].
-    fn list_optional<S: Source>(&mut self, row: &SourceSpec) -> Listed<S> {
-        self.list(row)
+    fn list_optional<S: Source>(&mut self, spec: &SourceSpec) -> Listed<S> {
+        self.list(spec)
     }
 }
 

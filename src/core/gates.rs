@@ -45,12 +45,12 @@ use crate::facts::Facts;
 pub(crate) use control_plane::predicts_api_outage;
 pub(crate) use longhorn_volumes::replenishment_ends;
 pub(crate) use static_pods::ready_static_pods;
+pub use support::batch::BatchEvaluation;
+pub(crate) use support::batch::replace_node_name;
 pub(crate) use support::dns::READS as DNS_READS;
-pub(crate) use support::dns::sight::DnsSight;
+pub(crate) use support::dns::snapshot::DnsSnapshot;
 pub use support::draft::{Draft, Read};
-pub(crate) use support::drain::acts_on_nodes;
-pub use support::each::Survey;
-pub(crate) use support::each::renamed;
+pub(crate) use support::drain::is_action_pod;
 pub use support::follow_up;
 pub(crate) use support::{clocks, nodes, reading};
 pub use workloads::daemon_sets_of;
@@ -181,7 +181,7 @@ pub struct RunContext {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct HardStop {
     /// Id of the opening that the run began in.
-    pub opening: String,
+    pub occurrence: String,
     /// The instant; none where the record has one that cannot be read: then it has passed.
     pub at: Option<Timestamp>,
 }
@@ -196,25 +196,25 @@ impl GateSpec {
     /// Whether it is asked at a moment under these settings: at those of its row, and of the gates whose moments are
     /// configured at those of the configuration.
     #[must_use]
-    pub fn asks_at(&self, moment: Moment, settings: &Settings) -> bool {
+    pub fn applies_at(&self, moment: Moment, settings: &Settings) -> bool {
         self.moments.contains(&moment) && (self.options.configured_moments)(settings).contains(&moment)
     }
 
     /// What it reads at a moment: what serves one moment only is not read at the others.
     pub fn reads_at(&self, moment: Moment) -> impl Iterator<Item = SourceId> {
-        let needless = (self.options.unused_at)(moment);
-        self.reads.iter().copied().filter(move |source| !needless.contains(source))
+        let unneeded = (self.options.unused_at)(moment);
+        self.reads.iter().copied().filter(move |source| !unneeded.contains(source))
     }
 
     /// Asks it, for what its policy makes of the answer: none with policy `off`; with policy `warn` a block or unknown
     /// becomes a warning that says so.
     #[must_use]
-    pub fn ask(&self, input: &GateInput<'_>) -> Option<Finding> {
-        (self.policy(input.settings) != Policy::Off).then(|| self.weighed(input.settings, (self.check)(input)))
+    pub fn evaluate(&self, input: &GateInput<'_>) -> Option<Finding> {
+        (self.policy(input.settings) != Policy::Off).then(|| self.apply_policy(input.settings, (self.check)(input)))
     }
 
-    fn weighed(&self, settings: &Settings, finding: Finding) -> Finding {
-        if self.policy(settings) == Policy::Warn && finding.stops() {
+    fn apply_policy(&self, settings: &Settings, finding: Finding) -> Finding {
+        if self.policy(settings) == Policy::Warn && finding.blocks() {
             return Finding { status: Status::Warn, ..finding };
         }
         finding
@@ -232,11 +232,11 @@ pub fn spec_of(id: GateId) -> Option<&'static GateSpec> {
 /// Asks every gate of the moment, in table order (see [`GateSpec::ask`]), then the custom ones.
 #[must_use]
 pub fn evaluate(input: &GateInput<'_>) -> Vec<Finding> {
-    let custom = input.settings.custom_at(input.moment).map(|gate| custom::ask(gate, input));
+    let custom = input.settings.custom_at(input.moment).map(|gate| custom::evaluate_gate(gate, input));
     GATES
         .iter()
-        .filter(|gate| gate.asks_at(input.moment, input.settings))
-        .filter_map(|gate| gate.ask(input))
+        .filter(|gate| gate.applies_at(input.moment, input.settings))
+        .filter_map(|gate| gate.evaluate(input))
         .chain(custom)
         .collect()
 }
@@ -246,7 +246,7 @@ pub fn evaluate(input: &GateInput<'_>) -> Vec<Finding> {
 pub fn sources_of(moment: Moment, settings: &Settings) -> BTreeSet<SourceId> {
     GATES
         .iter()
-        .filter(|gate| gate.asks_at(moment, settings) && gate.policy(settings) != Policy::Off)
+        .filter(|gate| gate.applies_at(moment, settings) && gate.policy(settings) != Policy::Off)
         .flat_map(|gate| gate.reads_at(moment))
         .chain(settings.custom_at(moment).filter_map(|_| SourceId::custom_at(moment)))
         .collect()
@@ -257,7 +257,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_gate_has_one_row_and_every_reason_a_gate() {
+    fn every_gate_is_registered_and_every_reason_has_a_gate() {
         assert_eq!(GATES.iter().map(|gate| gate.id).collect::<Vec<_>>(), GateId::ALL.to_vec());
         for reason in Reason::ALL.iter().filter(|reason| !crate::plan::CANARY_REASONS.contains(reason)) {
             let owners = GATES.iter().filter(|gate| gate.reasons.contains(reason)).count();

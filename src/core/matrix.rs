@@ -3,8 +3,8 @@
 pub mod classify;
 pub mod diagnosis;
 pub mod history;
-pub mod pace;
 pub mod pattern;
+pub mod rate_limit;
 #[cfg(test)]
 pub(crate) mod testing;
 
@@ -25,7 +25,7 @@ crate::api::names! {
 
 /// How much longer a sweep may take, and so how much older it may be when it is judged, for each node in a row.
 #[must_use]
-pub fn time_for(nodes: usize) -> Duration {
+pub fn time_allowance(nodes: usize) -> Duration {
     const EACH: Duration = Duration::from_millis(100);
     EACH.saturating_mul(u32::try_from(nodes).unwrap_or(u32::MAX))
 }
@@ -143,13 +143,13 @@ crate::api::names! {
 impl Matrix {
     /// Whether it repeats an answer that was known at `since`, and so does not show that a pair stayed whole.
     #[must_use]
-    pub fn repeats_from(&self, since: Timestamp) -> bool {
+    pub fn reuses_results_from(&self, since: Timestamp) -> bool {
         self.probe == Probe::PodLog && self.swept_at.as_second() <= since.as_second()
     }
 
     /// Green cells of those that were asked, `8/9`, and the probe where it is the weak one.
     #[must_use]
-    pub fn line(&self) -> String {
+    pub fn summary(&self) -> String {
         let green = self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
         let by = if self.probe == Probe::PodLog { " (weak probe pod-log)" } else { "" };
         format!("{green}/{}{by}", self.cells.len())

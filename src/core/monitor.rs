@@ -8,9 +8,9 @@
 //! What must outlive a leader is in the reports. [`Memory`] has what was seen from one look to the next; a new leader
 //! begins without it and so watches for longer. Why so: `runbooks/decisions/0024-between-runs.md`.
 
-mod away;
 mod boots;
 mod causes;
+mod outages;
 mod post_check;
 mod reports;
 mod sweep;
@@ -27,17 +27,18 @@ use crate::api::{Finding, GateId, Phase, Reason, ReportKind, SourceId};
 use crate::config::Settings;
 use crate::facts::Facts;
 use crate::gates::NO_NODE;
-use crate::post_check::{Asked, ask_gate, sources};
+use crate::post_check::{PostCheckInput, evaluate_at_settle, sources};
 
-pub use boots::Proof;
-pub use reports::{acceptance, is_ours, open, verdict_of};
+pub use boots::VerifiedBoot;
+pub use reports::{acceptance, is_monitor_report, open, verdict_of};
 
 /// What every look reads: whether something came back, whether a run did that, whether a person said halt.
-const GLANCE: [SourceId; 4] = [SourceId::Nodes, SourceId::ApiServers, SourceId::Maintenances, SourceId::ConfigMaps];
+const BASE_SOURCES: [SourceId; 4] =
+    [SourceId::Nodes, SourceId::ApiServers, SourceId::Maintenances, SourceId::ConfigMaps];
 /// Seconds between two looks while somebody waits for the answer.
-const SOON_SECONDS: i64 = 10;
+const FAST_POLL_SECONDS: i64 = 10;
 /// Seconds up to which the size of a cluster stretches the time between two looks.
-const SLOWEST_SECONDS: i64 = 600;
+const MAX_SCALED_POLL_SECONDS: i64 = 600;
 
 /// What a look is decided on.
 #[derive(Debug, Clone, Copy)]
@@ -60,93 +61,102 @@ pub struct Step {
     /// Reports with the status that they are to have; one without a uid is to be created first.
     pub reports: Vec<(MaintenanceReport, MaintenanceReportStatus)>,
     /// Boots that a report which is already written has proven.
-    pub proofs: Vec<Proof>,
+    pub verified_boots: Vec<VerifiedBoot>,
     /// A report that is no longer kept.
     pub expired: Option<MaintenanceReport>,
     /// What gate `kubelet-reachability` says of a sweep, so that it is known since when.
     pub finding: Option<Finding>,
     /// Time until the next look.
-    pub again_in: Duration,
+    pub next_poll_in: Duration,
 }
 
 /// What one leader has seen so far.
 #[derive(Debug, Clone, Default)]
-pub struct Memory {
-    away: away::Away,
+pub struct MonitorState {
+    outages: outages::Outages,
     settling: post_check::Settling,
     sweeps: sweep::Sweeps,
 }
 
-impl Memory {
+impl MonitorState {
     /// What the next look has to read.
     #[must_use]
-    pub fn wanted(&self, reports: &[MaintenanceReport], settings: &Settings, now: Timestamp) -> BTreeSet<SourceId> {
-        let mut wanted = BTreeSet::from(GLANCE);
+    pub fn required_sources(
+        &self,
+        reports: &[MaintenanceReport],
+        settings: &Settings,
+        now: Timestamp,
+    ) -> BTreeSet<SourceId> {
+        let mut required = BTreeSet::from(BASE_SOURCES);
         if open(reports, ReportKind::PostCheck).is_some() {
-            wanted.extend(sources(settings));
+            required.extend(sources(settings));
         }
         if self.sweeps.due_in(settings, now) == Some(0) {
-            wanted.insert(SourceId::Matrix);
+            required.insert(SourceId::Matrix);
         }
-        wanted
+        required
     }
 
     /// Decides. The memory that comes with the step holds once its reports are written.
     #[must_use]
     pub fn step(&self, input: &Input<'_>) -> (Step, Self) {
         let mut next = self.clone();
-        let causes = causes::find(input, &mut next.away);
+        let causes = causes::find(input, &mut next.outages);
         let checked = post_check::step(input, &causes, &mut next.settling);
         let (swept, finding) = next.sweeps.step(input, checked.as_ref().map(|(_, status)| status));
-        let proofs = boots::proofs(input);
-        let is_awaited =
-            next.settling.is_some() || checked.as_ref().is_some_and(|(_, status)| !reports::is_red(status));
-        let pace = if next.away.raised_a_doubt(&self.away) { 1 } else { input.pace(is_awaited || !proofs.is_empty()) };
-        let seconds = next.sweeps.due_in(input.settings, input.now).map_or(pace, |sweep| sweep.min(pace));
-        let is_news = |(report, status): &reports::Update| report.status.as_ref() != Some(status);
-        let signed = |(report, status)| (report, reports::signed(status, input));
+        let verified_boots = boots::to_annotate(input);
+        let is_pending =
+            next.settling.is_some() || checked.as_ref().is_some_and(|(_, status)| !reports::is_failed(status));
+        let interval = if next.outages.has_new_miss(&self.outages) {
+            1
+        } else {
+            input.poll_interval(is_pending || !verified_boots.is_empty())
+        };
+        let seconds = next.sweeps.due_in(input.settings, input.now).map_or(interval, |sweep| sweep.min(interval));
+        let is_changed = |(report, status): &reports::Update| report.status.as_ref() != Some(status);
+        let stamped = |(report, status)| (report, reports::stamp_status(status, input));
         let step = Step {
-            reports: checked.into_iter().chain(swept).filter(is_news).map(signed).collect(),
-            proofs,
+            reports: checked.into_iter().chain(swept).filter(is_changed).map(stamped).collect(),
+            verified_boots,
             expired: reports::expired(input).cloned(),
             finding,
-            again_in: Duration::from_secs(seconds.max(1).unsigned_abs()),
+            next_poll_in: Duration::from_secs(seconds.max(1).unsigned_abs()),
         };
         (step, next)
     }
 
     /// What holds if the reports of the step that led to `next` cannot be written: who was seen away is still to be proven.
-    pub fn keep_sightings(&mut self, next: &Self) {
-        let before = std::mem::replace(&mut self.away, next.away.clone());
-        self.away.restore(&before);
+    pub fn retain_outages(&mut self, next: &Self) {
+        let before = std::mem::replace(&mut self.outages, next.outages.clone());
+        self.outages.restore(&before);
     }
 
     /// A look failed, at `unanswered` for want of a connection: nothing was whole without a break. Gives the time until
     /// the next.
-    pub fn interrupted(&mut self, unanswered: Option<Timestamp>) -> Duration {
-        let before = self.away.clone();
+    pub fn record_failed_poll(&mut self, unreachable_at: Option<Timestamp>) -> Duration {
+        let before = self.outages.clone();
         self.settling = None;
         self.sweeps.interrupted();
-        if let Some(now) = unanswered {
-            self.away.nobody_answers(now);
+        if let Some(now) = unreachable_at {
+            self.outages.record_no_response(now);
         }
-        Duration::from_secs(if self.away.raised_a_doubt(&before) { 1 } else { SOON_SECONDS.unsigned_abs() })
+        Duration::from_secs(if self.outages.has_new_miss(&before) { 1 } else { FAST_POLL_SECONDS.unsigned_abs() })
     }
 }
 
 impl<'a> Input<'a> {
-    const fn asked(&self) -> Asked<'a> {
-        Asked { facts: self.facts, settings: self.settings, nodes: &[], is_dump: false, now: self.now }
+    const fn post_check_input(&self) -> PostCheckInput<'a> {
+        PostCheckInput { facts: self.facts, settings: self.settings, nodes: &[], is_dump: false, now: self.now }
     }
 
-    fn size(&self) -> i64 {
+    fn node_count(&self) -> i64 {
         self.facts.nodes.good().count().try_into().unwrap_or(i64::MAX)
     }
 
     /// Seconds until the next look: a large cluster is not read all the time.
-    fn pace(&self, soon: bool) -> i64 {
-        let (least, size) = (self.settings.monitor.look_seconds, self.size().min(SLOWEST_SECONDS));
-        if soon { least.min(SOON_SECONDS).max(size / 10) } else { least.max(size) }
+    fn poll_interval(&self, soon: bool) -> i64 {
+        let (least, size) = (self.settings.monitor.look_seconds, self.node_count().min(MAX_SCALED_POLL_SECONDS));
+        if soon { least.min(FAST_POLL_SECONDS).max(size / 10) } else { least.max(size) }
     }
 
     /// The nodes that a run has, and will prove or hold.
@@ -155,13 +165,13 @@ impl<'a> Input<'a> {
     }
 
     /// A run moves towards a deadline of its own: what is not whole meanwhile may be its doing, and is its to tell.
-    fn a_run_is_at_work(&self) -> bool {
+    fn is_run_active(&self) -> bool {
         let halted = || self.control(NO_NODE).is_some_and(|finding| finding.reason == Reason::Halted);
         self.facts.maintenances.good().any(|run| run.in_flight() && run.phase != Phase::Held) && !halted()
     }
 
     /// Halt, and the hold of a node.
     fn control(&self, node: &str) -> Option<Finding> {
-        ask_gate(&self.asked(), GateId::Control, node)
+        evaluate_at_settle(&self.post_check_input(), GateId::Control, node)
     }
 }

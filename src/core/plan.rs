@@ -46,55 +46,55 @@
 //! - *Order of the end.* A terminal record keeps its finalizer while an old `go` may still be acted on, then takes its
 //!   sentinel away (until then it makes kured ask, which is the proof), then gives the lock back.
 
-mod act;
 mod annotated;
 mod back_out;
 mod before_commit;
 mod canary;
 mod closing;
-mod decide;
+mod commands;
 mod drain;
+mod effect;
 mod failure;
 mod grant;
 mod held;
 mod incidents;
-mod kept;
+mod kured_commit;
 mod lock;
-mod owned;
+mod ownership;
 mod pending;
+mod persist;
+mod placement;
 mod preflight;
+mod queue;
+mod required;
 mod returning;
 mod run;
-mod seat;
 mod sentinel;
 mod settle;
-mod taken;
-mod turn;
+mod transitions;
 mod verify;
-mod wanted;
-mod words;
 
 use jiff::Timestamp;
 
 use crate::api::record::{DnsRecord, Maintenance, MaintenanceStatus};
 use crate::api::{Finding, Moment, Outcome, Phase};
 use crate::config::Settings;
-use crate::drain::{Answers, Awaits};
+use crate::drain::{DrainTriggers, EvictionHistory};
 use crate::election::Outage;
 use crate::facts::Facts;
 
-pub use act::{Act, LockChange, Preflight, SetLock};
 pub(crate) use annotated::unattended_action;
-pub use annotated::{ANNOTATED_SOURCES, Annotated, annotated, annotated_nodes};
+pub use annotated::{ANNOTATED_SOURCES, AnnotationRequest, annotated_nodes, annotation_requests};
 pub use canary::CANARY_REASONS;
+pub use effect::{Effect, LockChange, Preflight, SetLock};
 pub use failure::{Rejection, can_abort, can_retry};
 pub use incidents::api_lost;
-pub(crate) use kept::finding_of;
-pub use kept::record_of;
-pub(crate) use owned::is_proven;
-pub use seat::{OwnSeat, abstains};
-pub(crate) use turn::{Place, place_of};
-pub use wanted::{Wanted, wanted, wanted_again};
+pub(crate) use ownership::is_verified;
+pub(crate) use persist::finding_of;
+pub use persist::record_of;
+pub use placement::{LeaderPlacement, declines_lease};
+pub(crate) use queue::{QueueKey, queue_key};
+pub use required::{RequiredFacts, required_drain_facts, required_facts};
 
 use run::{Run, Target};
 
@@ -113,9 +113,9 @@ pub struct StepInput<'a> {
     /// The leader's term.
     pub term: i64,
     /// What the API answered to evictions of this run, and which of them have no answer yet.
-    pub answers: &'a Answers,
+    pub answers: &'a EvictionHistory,
     /// Where our own pod runs; none where that is not known.
-    pub seat: Option<&'a OwnSeat>,
+    pub placement: Option<&'a LeaderPlacement>,
     /// A watch on the node's pods tells when they are gone: they need not be looked for every other second.
     pub watched: bool,
     /// DNS over the run so far, by [`crate::dns::Tally`]; none leaves the record's figures as they are.
@@ -134,18 +134,18 @@ pub struct Step {
     /// The record's status after this step; equal to the present one where nothing is to be written.
     pub status: MaintenanceStatus,
     /// What is done after that write, in this order.
-    pub acts: Vec<Act>,
+    pub effects: Vec<Effect>,
     /// When to look again at the latest.
     pub wake_at: Timestamp,
     /// What a drain waits for, where the gates agree to it: from then on, for a while, who goes next may be chosen anew
     /// on what [`wanted_again`] says. None: only a whole look helps.
-    pub awaits: Option<Awaits>,
+    pub awaits: Option<DrainTriggers>,
     /// The run is over and nothing of ours is left.
     pub done: bool,
     /// It may start, but not under this leader, whose pod runs on the target: another replica is to lead.
     pub hand_over: bool,
     /// The moment whose gates were asked last in this step, and what they answered.
-    pub asked: Option<(Moment, Vec<Finding>)>,
+    pub evaluated: Option<(Moment, Vec<Finding>)>,
 }
 
 /// Decides the next step of a run.
@@ -165,10 +165,10 @@ pub fn step(input: &StepInput<'_>) -> Step {
     }
     run.status.term = input.term;
     run.status.observed_generation = input.record.metadata.generation.unwrap_or_default();
-    run.keep_dns();
+    run.store_dns();
     incidents::record(&mut run, phase);
-    canary::judge(&mut run);
-    run.hear_what_is_idle(phase);
+    canary::evaluate(&mut run);
+    run.acknowledge_inapplicable_commands(phase);
     if phase.is_committed() && phase != Phase::Held && run.boot_id_before().is_empty() {
         run.hold(Outcome::NotVerified.as_str(), "critical", "the record has lost what it knew of the node");
         return run.finish();
@@ -184,9 +184,9 @@ pub fn step(input: &StepInput<'_>) -> Step {
         Phase::Settling => settle::settling(&mut run),
         Phase::Held => held::step(&mut run),
         Phase::BackingOut => back_out::step(&mut run),
-        Phase::Succeeded | Phase::Failed | Phase::Cancelled => run.release_record(),
+        Phase::Succeeded | Phase::Failed | Phase::Cancelled => run.finalize(),
     }
-    if let Target::Here(node) = run.target() {
+    if let Target::Found(node) = run.target() {
         run.keep_lock(node);
     }
     canary::clean_up(&mut run);

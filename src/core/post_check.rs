@@ -6,8 +6,8 @@
 //! Three gates of that moment are left out: `control` (a halt is what a power-off begins with, and no fault), `kured`
 //! (`maint doctor` checks its setup) and `workloads` (it compares with what a run recorded).
 
+mod checks;
 mod cordons;
-mod own;
 #[cfg(test)]
 mod tests;
 mod wait;
@@ -22,12 +22,12 @@ use crate::config::{Scope, Settings};
 use crate::facts::{Facts, FailureKind, Observation};
 use crate::gates::{Draft, GATES, GateInput, GateSpec, NO_NODE, custom, replenishment_ends, spec_of};
 
-pub(crate) use own::some_of;
+pub(crate) use checks::some_of;
 pub use wait::{Next, Wait};
 
 /// What is asked.
 #[derive(Debug, Clone, Copy)]
-pub struct Asked<'a> {
+pub struct PostCheckInput<'a> {
     /// What is known.
     pub facts: &'a Facts,
     /// The settings.
@@ -42,7 +42,7 @@ pub struct Asked<'a> {
 
 /// One thing that was looked at.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Line {
+pub struct CheckEntry {
     /// Id of the gate, or of what is no gate.
     pub id: &'static str,
     /// How it is.
@@ -67,15 +67,15 @@ pub struct PostCheck {
     /// Blocks win over unknowns.
     pub verdict: Verdict,
     /// What was looked at, worst first; a fault before what may follow from it.
-    pub lines: Vec<Line>,
+    pub lines: Vec<CheckEntry>,
     /// What this input could not answer: it does not count for the verdict.
-    pub not_asked: Vec<SourceId>,
+    pub skipped: Vec<SourceId>,
 }
 
 impl PostCheck {
     /// The API did not answer this look, so that nothing was judged: nodes could not be read for want of a connection.
     #[must_use]
-    pub fn nobody_answers(facts: &Facts) -> Option<String> {
+    pub fn connection_error(facts: &Facts) -> Option<String> {
         match &facts.nodes {
             Observation::Failed { kind: kind @ (FailureKind::Transport | FailureKind::Timeout), detail, .. } => {
                 Some(format!("{kind}: {detail}"))
@@ -86,7 +86,7 @@ impl PostCheck {
 
     /// What stops it, in a line: `2 block, 1 unknown: nodes-ready (NodeNotReady): ...`. None where nothing does.
     #[must_use]
-    pub fn in_short(&self) -> Option<String> {
+    pub fn summary(&self) -> Option<String> {
         let first = self.lines.iter().find(|line| matches!(line.status, Status::Block | Status::Unknown))?;
         let count = |status: Status| self.lines.iter().filter(|line| line.status == status).count();
         let counts: Vec<String> = [(count(Status::Block), "block"), (count(Status::Unknown), "unknown")]
@@ -99,31 +99,31 @@ impl PostCheck {
 }
 
 /// What is no gate: its id, what it reads, the question.
-struct Part {
+struct ExtraCheck {
     id: &'static str,
     reads: &'static [SourceId],
-    ask: for<'a> fn(&mut Draft<'a>, &Asked<'a>, &'a GateInput<'a>) -> Answer,
+    evaluate: for<'a> fn(&mut Draft<'a>, &PostCheckInput<'a>, &'a GateInput<'a>) -> PassResult,
 }
 
 /// The sentence of what is fine, and evidence of it.
-struct Answer {
+struct PassResult {
     pass: String,
-    proof: Vec<Evidence>,
+    evidence: Vec<Evidence>,
 }
 
-impl From<String> for Answer {
+impl From<String> for PassResult {
     fn from(pass: String) -> Self {
-        Self { pass, proof: Vec::new() }
+        Self { pass, evidence: Vec::new() }
     }
 }
 
 /// What is no gate, in the order of the output after the gates.
-const PARTS: &[Part] = &[
-    Part { id: "nodes", reads: &[SourceId::Nodes], ask: own::nodes },
-    Part { id: "daemon-sets", reads: &[SourceId::DaemonSets, SourceId::Leases], ask: own::daemon_sets },
-    Part { id: "cordons", reads: &[SourceId::Nodes, SourceId::Maintenances], ask: cordons::cordons },
-    Part { id: "clocks", reads: &[SourceId::Nodes, SourceId::Leases], ask: own::clocks },
-    Part { id: "boots", reads: &[SourceId::Nodes], ask: own::boots },
+const EXTRA_CHECKS: &[ExtraCheck] = &[
+    ExtraCheck { id: "nodes", reads: &[SourceId::Nodes], evaluate: checks::nodes },
+    ExtraCheck { id: "daemon-sets", reads: &[SourceId::DaemonSets, SourceId::Leases], evaluate: checks::daemon_sets },
+    ExtraCheck { id: "cordons", reads: &[SourceId::Nodes, SourceId::Maintenances], evaluate: cordons::cordons },
+    ExtraCheck { id: "clocks", reads: &[SourceId::Nodes, SourceId::Leases], evaluate: checks::clocks },
+    ExtraCheck { id: "boots", reads: &[SourceId::Nodes], evaluate: checks::boots },
 ];
 
 /// Of faults these come first, since each can be the cause of those after it and of all others: no volume heals on a node
@@ -140,61 +140,61 @@ const CAUSES: &[&str] = &[
 ];
 
 /// Gates of moment `settle` that say nothing of whether the cluster is whole.
-const LEFT_OUT: &[GateId] = &[GateId::Control, GateId::Kured, GateId::Workloads];
+const SKIPPED_GATES: &[GateId] = &[GateId::Control, GateId::Kured, GateId::Workloads];
 
 fn gates() -> impl Iterator<Item = &'static GateSpec> {
-    GATES.iter().filter(|gate| gate.moments.contains(&Moment::Settle) && !LEFT_OUT.contains(&gate.id))
+    GATES.iter().filter(|gate| gate.moments.contains(&Moment::Settle) && !SKIPPED_GATES.contains(&gate.id))
 }
 
 /// The custom gates of that moment that can be asked without a node.
 fn custom_gates(settings: &Settings) -> impl Iterator<Item = &CustomGate> {
-    settings.custom_at(Moment::Settle).filter(|gate| !gate.names_the_node())
+    settings.custom_at(Moment::Settle).filter(|gate| !gate.is_per_node())
 }
 
 /// Ids of everything that is looked at, in the order of the table.
 #[must_use]
 pub fn ids() -> Vec<&'static str> {
-    gates().map(|gate| gate.id.as_str()).chain(PARTS.iter().map(|part| part.id)).collect()
+    gates().map(|gate| gate.id.as_str()).chain(EXTRA_CHECKS.iter().map(|check| check.id)).collect()
 }
 
 /// What must be read.
 #[must_use]
 pub fn sources(settings: &Settings) -> BTreeSet<SourceId> {
-    let asked = gates().filter(|gate| gate.policy(settings) != crate::api::Policy::Off);
+    let request = gates().filter(|gate| gate.policy(settings) != crate::api::Policy::Off);
     // Which API servers there should be is read from the ConfigMaps too.
-    let of_gates = asked.flat_map(|gate| gate.reads_at(Moment::Settle)).chain([SourceId::ConfigMaps]);
+    let of_gates = request.flat_map(|gate| gate.reads_at(Moment::Settle)).chain([SourceId::ConfigMaps]);
     let of_gates = of_gates.chain(custom_gates(settings).map(|_| SourceId::CustomAtSettle));
-    of_gates.chain(PARTS.iter().flat_map(|part| part.reads.iter().copied())).collect()
+    of_gates.chain(EXTRA_CHECKS.iter().flat_map(|check| check.reads.iter().copied())).collect()
 }
 
 /// Looks at everything.
 #[must_use]
-pub fn examine(asked: &Asked<'_>) -> PostCheck {
-    let settings = about(asked);
+pub fn examine(request: &PostCheckInput<'_>) -> PostCheck {
+    let settings = effective_settings(request);
     let scope = power_off();
-    let input = gate_input(asked, &settings, &scope);
-    let mut lines: Vec<Line> = gates().filter_map(|gate| of_gate(gate, asked, &input)).collect();
-    lines.extend(custom_gates(&settings).map(|gate| line(gate.id.as_str(), custom::ask(gate, &input))));
-    lines.extend(PARTS.iter().map(|part| of_part(part, asked, &input)));
+    let input = gate_input(request, &settings, &scope);
+    let mut lines: Vec<CheckEntry> = gates().filter_map(|gate| gate_result(gate, request, &input)).collect();
+    lines.extend(custom_gates(&settings).map(|gate| line(gate.id.as_str(), custom::evaluate_gate(gate, &input))));
+    lines.extend(EXTRA_CHECKS.iter().map(|check| extra_check_result(check, request, &input)));
     let verdict = worst(&lines);
     // A stable sort: among equals the order of the table.
-    let depth = |line: &Line| CAUSES.iter().position(|id| *id == line.id && line.status >= Status::Unknown);
+    let depth = |line: &CheckEntry| CAUSES.iter().position(|id| *id == line.id && line.status >= Status::Unknown);
     lines.sort_by_key(|line| (std::cmp::Reverse(line.status), depth(line).unwrap_or(CAUSES.len())));
-    PostCheck { verdict, lines, not_asked: not_asked(asked) }
+    PostCheck { verdict, lines, skipped: skipped_sources(request) }
 }
 
 /// What one gate says at the post-check's moment; none where it is switched off.
-pub(crate) fn ask_gate(asked: &Asked<'_>, gate: GateId, target: &str) -> Option<Finding> {
-    spec_of(gate)?.ask(&GateInput { target, ..gate_input(asked, asked.settings, &power_off()) })
+pub(crate) fn evaluate_at_settle(request: &PostCheckInput<'_>, gate: GateId, target: &str) -> Option<Finding> {
+    spec_of(gate)?.evaluate(&GateInput { target, ..gate_input(request, request.settings, &power_off()) })
 }
 
 fn power_off() -> Scope {
     Scope { name: "power-off".to_owned(), strategy: Strategy::Drain, reboots: true }
 }
 
-fn gate_input<'a>(asked: &Asked<'a>, settings: &'a Settings, scope: &'a Scope) -> GateInput<'a> {
+fn gate_input<'a>(request: &PostCheckInput<'a>, settings: &'a Settings, scope: &'a Scope) -> GateInput<'a> {
     GateInput {
-        facts: asked.facts,
+        facts: request.facts,
         settings,
         target: NO_NODE,
         scope,
@@ -202,29 +202,29 @@ fn gate_input<'a>(asked: &Asked<'a>, settings: &'a Settings, scope: &'a Scope) -
         moment: Moment::Settle,
         trigger: Trigger::Manual,
         run: None,
-        now: asked.now,
+        now: request.now,
     }
 }
 
 /// The settings, with the workers that nobody asked for left out like those that are always left out.
-fn about(asked: &Asked<'_>) -> Settings {
-    let mut settings = asked.settings.clone();
+fn effective_settings(request: &PostCheckInput<'_>) -> Settings {
+    let mut settings = request.settings.clone();
     // That a run may start beside some broken workers does not make them whole.
     settings.limits.max_unavailable = 1;
-    settings.limits.ignore_nodes.retain(|name| !asked.nodes.contains(name));
+    settings.limits.ignore_nodes.retain(|name| !request.nodes.contains(name));
     // Alerts that are to stop a start say nothing of whether the cluster is whole.
     if !settings.alerts.moments.contains(&Moment::Settle) {
         settings.gates.insert(GateId::Alerts, crate::api::Policy::Off);
     }
-    if !asked.nodes.is_empty() {
-        let names = asked.facts.nodes.good().map(|node| &node.metadata.name);
-        let others = names.filter(|name| !asked.nodes.contains(name)).cloned();
+    if !request.nodes.is_empty() {
+        let names = request.facts.nodes.good().map(|node| &node.metadata.name);
+        let others = names.filter(|name| !request.nodes.contains(name)).cloned();
         settings.limits.ignore_nodes.extend(others.collect::<Vec<_>>());
     }
     settings
 }
 
-fn worst(lines: &[Line]) -> Verdict {
+fn worst(lines: &[CheckEntry]) -> Verdict {
     let has = |status: Status| lines.iter().any(|line| line.status == status);
     match (has(Status::Block), has(Status::Unknown)) {
         (true, _) => Verdict::Blocked,
@@ -234,41 +234,41 @@ fn worst(lines: &[Line]) -> Verdict {
 }
 
 /// What this input could not answer.
-fn not_asked(asked: &Asked<'_>) -> Vec<SourceId> {
-    let facts = asked.facts;
+fn skipped_sources(request: &PostCheckInput<'_>) -> Vec<SourceId> {
+    let facts = request.facts;
     let live = [
         (SourceId::ApiServers, matches!(facts.api_servers, Observation::NotAsked)),
         (SourceId::Matrix, matches!(facts.matrix, Observation::NotAsked)),
     ];
-    live.into_iter().filter(|(_, missing)| asked.is_dump && *missing).map(|(source, _)| source).collect()
+    live.into_iter().filter(|(_, missing)| request.is_dump && *missing).map(|(source, _)| source).collect()
 }
 
 /// The answer of one gate; none where the configuration switched it off. A dump is asked as before any run, where what
 /// only a live cluster can answer is nobody's fault.
-fn of_gate(gate: &GateSpec, asked: &Asked<'_>, input: &GateInput<'_>) -> Option<Line> {
+fn gate_result(gate: &GateSpec, request: &PostCheckInput<'_>, input: &GateInput<'_>) -> Option<CheckEntry> {
     let live_only = |source: &SourceId| matches!(source, SourceId::ApiServers | SourceId::Matrix);
-    let as_before_a_run = asked.is_dump && gate.reads.iter().any(live_only) && gate.moments.contains(&Moment::Start);
+    let as_before_a_run = request.is_dump && gate.reads.iter().any(live_only) && gate.moments.contains(&Moment::Start);
     let moment = if as_before_a_run { Moment::Start } else { Moment::Settle };
-    let finding = gate.ask(&GateInput { moment, ..*input })?;
-    let until = (gate.id == GateId::LonghornVolumes && finding.stops()).then(|| replenishment_ends(input)).flatten();
-    Some(Line { until, ..line(gate.id.as_str(), finding) })
+    let finding = gate.evaluate(&GateInput { moment, ..*input })?;
+    let until = (gate.id == GateId::LonghornVolumes && finding.blocks()).then(|| replenishment_ends(input)).flatten();
+    Some(CheckEntry { until, ..line(gate.id.as_str(), finding) })
 }
 
-fn of_part(part: &Part, asked: &Asked<'_>, input: &GateInput<'_>) -> Line {
+fn extra_check_result(check: &ExtraCheck, request: &PostCheckInput<'_>, input: &GateInput<'_>) -> CheckEntry {
     // The gate only names the draft: what is no gate has no id of its own there.
     let mut draft = Draft::new(GateId::NodesReady, input);
-    let Answer { pass, proof } = (part.ask)(&mut draft, asked, input);
-    let mut found = line(part.id, draft.finish(pass));
+    let PassResult { pass, evidence } = (check.evaluate)(&mut draft, request, input);
+    let mut found = line(check.id, draft.finish(pass));
     if found.status == Status::Pass {
-        found.evidence_left_out = proof.len().saturating_sub(Finding::MAX_EVIDENCE);
-        found.evidence = proof.into_iter().take(Finding::MAX_EVIDENCE).collect();
+        found.evidence_left_out = evidence.len().saturating_sub(Finding::MAX_EVIDENCE);
+        found.evidence = evidence.into_iter().take(Finding::MAX_EVIDENCE).collect();
     }
     found
 }
 
-fn line(id: &'static str, finding: Finding) -> Line {
+fn line(id: &'static str, finding: Finding) -> CheckEntry {
     // Without `..`, so that a new field cannot be forgotten.
     let Finding { gate: _, status, reason, message, evidence, evidence_left_out, observed_at: _, since, outlook: _ } =
         finding;
-    Line { id, status, reason, message, evidence, evidence_left_out, since, until: None }
+    CheckEntry { id, status, reason, message, evidence, evidence_left_out, since, until: None }
 }

@@ -4,9 +4,9 @@
 //! are asked as a run asks them, and the order of wishes is the one that runs wait by. Gates are asked as before any
 //! run, exactly as `maint check` asks them, so that both verbs say the same.
 
-mod begin;
 mod clock;
 mod order;
+mod start;
 mod steps;
 #[cfg(test)]
 mod tests;
@@ -18,15 +18,15 @@ use serde::Serialize;
 
 use crate::api::{Action, Finding, GateId, Moment, Phase, SourceId, Status, Strategy, Trigger, UnknownName, Verdict};
 use crate::config::{Scope, Settings};
-use crate::drain::{self, DrainPlan, View};
+use crate::drain::{self, DrainPlan, DrainView};
 use crate::facts::{Facts, Item, Listed, Maintenance, Observation, Source};
-use crate::gates::{self, GateInput, RunContext, acts_on_nodes, evaluate, sources_of};
+use crate::gates::{self, GateInput, RunContext, evaluate, is_action_pod, sources_of};
 use crate::plan::unattended_action;
-use crate::state::{Since, since_of_wish};
+use crate::state::{FindingTimes, fill_since_from_request};
 
-pub use begin::{Begin, Begins};
-pub use clock::BY_THE_CLOCK;
+pub use clock::TIME_DEPENDENT_GATES;
 pub use order::{Candidate, Candidates, InFlight, candidates};
+pub use start::{Begin, StartTime};
 pub use steps::Step;
 
 /// What a preview is made from.
@@ -79,11 +79,11 @@ pub struct Preview {
     /// Why that, in a few words.
     pub strategy_reason: String,
     /// Who makes it go down.
-    pub acts: Acts,
+    pub acts: ActionChoice,
     /// Who asks.
     pub trigger: Trigger,
     /// The record that waits to be carried out.
-    pub wish: Option<String>,
+    pub request: Option<String>,
     /// A run of it that is at work already.
     pub in_flight: Option<InFlight>,
     /// What every gate said.
@@ -93,7 +93,7 @@ pub struct Preview {
     /// What could not be read, and what is not said for want of it. The gates do not ask for it.
     pub unread: Vec<String>,
     /// When it would begin.
-    pub begins: Begins,
+    pub begins: StartTime,
     /// What would be done, in this order.
     pub steps: Vec<Step>,
 }
@@ -101,7 +101,7 @@ pub struct Preview {
 /// Who makes the node go down.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Acts {
+pub struct ActionChoice {
     /// Who; none where nobody could.
     pub action: Option<Action>,
     /// Why that, or why nobody.
@@ -138,22 +138,22 @@ impl Drain {
 /// # Errors
 /// If the scope, or that of the node's waiting record, is none of the configuration.
 pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
-    let records = of_node(input, name);
+    let records = active_maintenances(input, name);
     // One active record a node is the rule; should there be two, the one that is at work counts.
     let waiting = records.iter().find(|record| record.phase == Phase::Pending).copied();
     let in_flight = records.iter().find(|record| record.in_flight()).map(|record| InFlight::of(record));
     let named = input.scope.or(waiting.map(|record| record.scope.as_str())).filter(|scope| !scope.is_empty());
     let scope = Scope::find(input.settings, named.unwrap_or(Scope::DEFAULT))?;
     // A record of another scope is another wish than the one that is asked about.
-    let wish = waiting.filter(|record| record.scope == scope.name);
-    let (strategy, strategy_reason) = strategy_of(&scope, wish);
-    let acts = acts(input, &scope, wish);
-    let trigger = match wish {
+    let request = waiting.filter(|record| record.scope == scope.name);
+    let (strategy, strategy_reason) = strategy_of(&scope, request);
+    let acts = choose_action(input, &scope, request);
+    let trigger = match request {
         Some(record) if record.trigger == Trigger::Manual => Trigger::Manual,
         _ if input.manual => Trigger::Manual,
         _ => Trigger::Unattended,
     };
-    let question = GateInput {
+    let query = GateInput {
         facts: input.facts,
         settings: input.settings,
         target: name,
@@ -164,21 +164,21 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
         run: None,
         now: input.now,
     };
-    let findings = ask(input, &question, acts.action);
+    let findings = evaluate_gates(input, &query, acts.action);
     let drain = (strategy == Strategy::Drain).then(|| drain_of(input, name, acts.action));
     let busy = if in_flight.is_some() { Verdict::Blocked } else { Verdict::Clear };
     let drains = drain.as_ref().map_or(Verdict::Clear, Drain::verdict);
-    let steps = steps::steps(input.settings, &question, acts.action, drain.as_ref());
+    let steps = steps::steps(input.settings, &query, acts.action, drain.as_ref());
     Ok(Preview {
         node: name.to_owned(),
         verdict: Verdict::of(&findings).max(drains).max(busy),
         unread: if drain.is_some() { unread(input.facts) } else { Vec::new() },
-        begins: begin::begins(input, trigger, &findings),
+        begins: start::start_time(input, trigger, &findings),
         strategy,
         strategy_reason,
         acts,
         trigger,
-        wish: wish.map(|record| record.metadata.name.clone()),
+        request: request.map(|record| record.metadata.name.clone()),
         in_flight,
         findings,
         drain,
@@ -188,68 +188,70 @@ pub fn node(input: &Input<'_>, name: &str) -> Result<Preview, UnknownName> {
 }
 
 /// The records of a node that are not over. What cannot be read is an unknown of the gates.
-fn of_node<'a>(input: &Input<'a>, node: &str) -> Vec<&'a Maintenance> {
+fn active_maintenances<'a>(input: &Input<'a>, node: &str) -> Vec<&'a Maintenance> {
     let active =
         |record: &&Maintenance| record.node_name == node && (record.in_flight() || record.phase == Phase::Pending);
     input.facts.maintenances.good().filter(active).collect()
 }
 
-fn strategy_of(scope: &Scope, wish: Option<&Maintenance>) -> (Strategy, String) {
+fn strategy_of(scope: &Scope, request: Option<&Maintenance>) -> (Strategy, String) {
     // A person may choose more than the scope, never less.
-    let more = wish.is_some_and(|record| record.strategy == Some(Strategy::Drain.into()));
+    let more = request.is_some_and(|record| record.strategy == Some(Strategy::Drain.into()));
     if more && scope.strategy != Strategy::Drain {
         return (Strategy::Drain, "whoever asked chose more than the scope".to_owned());
     }
     (scope.strategy, scope.strategy_reason().to_owned())
 }
 
-fn acts(input: &Input<'_>, scope: &Scope, wish: Option<&Maintenance>) -> Acts {
-    if let Some(record) = wish
+fn choose_action(input: &Input<'_>, scope: &Scope, request: Option<&Maintenance>) -> ActionChoice {
+    if let Some(record) = request
         && let Ok(action) = record.action.get()
     {
-        return Acts { action: Some(action), reason: format!("as {} says", record.metadata.name) };
+        return ActionChoice { action: Some(action), reason: format!("as {} says", record.metadata.name) };
     }
     if !scope.reboots {
         let reason = format!("nothing is rebooted: maint run NODE --scope {} -- COMMAND", scope.name);
-        return Acts { action: Some(Action::External), reason };
+        return ActionChoice { action: Some(Action::External), reason };
     }
     match unattended_action(input.facts, input.settings) {
         Ok(Action::Kured) => {
-            Acts { action: Some(Action::Kured), reason: "it asks maint before it reboots a node".to_owned() }
+            ActionChoice { action: Some(Action::Kured), reason: "it asks maint before it reboots a node".to_owned() }
         }
-        Ok(action) => Acts { action: Some(action), reason: "it is enabled, and kured does not ask maint".to_owned() },
-        Err(reason) => Acts { action: None, reason },
+        Ok(action) => {
+            ActionChoice { action: Some(action), reason: "it is enabled, and kured does not ask maint".to_owned() }
+        }
+        Err(reason) => ActionChoice { action: None, reason },
     }
 }
 
 /// What the gates say: those that go by the clock at the wanted time, all others now.
-fn ask(input: &Input<'_>, question: &GateInput<'_>, action: Option<Action>) -> Vec<Finding> {
-    let mut findings = evaluate(question);
+fn evaluate_gates(input: &Input<'_>, query: &GateInput<'_>, action: Option<Action>) -> Vec<Finding> {
+    let mut findings = evaluate(query);
     if let Some(at) = input.at {
-        clock::ask_anew(&mut findings, question, at);
+        clock::reevaluate_at(&mut findings, query, at);
     }
     if action.is_some_and(|action| action != Action::Kured) {
         // As before any run the gate takes kured for the one that acts.
         let run = RunContext { action, ..RunContext::default() };
-        let without = GateInput { run: Some(&run), ..*question };
-        let answer = gates::spec_of(GateId::Kured).and_then(|gate| gate.ask(&without));
-        if let (Some(finding), Some(answer)) =
-            (findings.iter_mut().find(|finding| finding.gate == GateId::Kured), answer)
-            && answer.status == Status::NotApplicable
+        let without = GateInput { run: Some(&run), ..*query };
+        let result = gates::spec_of(GateId::Kured).and_then(|gate| gate.evaluate(&without));
+        if let (Some(finding), Some(result)) =
+            (findings.iter_mut().find(|finding| finding.gate == GateId::Kured), result)
+            && result.status == Status::NotApplicable
         {
-            *finding = answer;
+            *finding = result;
         }
     }
-    Since::of(input.facts, input.settings).fill(&mut findings);
-    for wish in input.facts.maintenances.good().filter(|wish| wish.node_name == question.target) {
-        since_of_wish(wish, &mut findings);
+    FindingTimes::of(input.facts, input.settings).fill(&mut findings);
+    for request in input.facts.maintenances.good().filter(|request| request.node_name == query.target) {
+        fill_since_from_request(request, &mut findings);
     }
     findings
 }
 
 fn drain_of(input: &Input<'_>, node: &str, action: Option<Action>) -> Drain {
-    let question = drain::Question { node, settings: input.settings, action, now: input.now };
-    match View::of(input.facts, &question, |pod| acts_on_nodes(input.settings, pod)) {
+    let query = drain::DrainInput { node, settings: input.settings, action, now: input.now };
+    match DrainView::of(input.facts, &query, |pod| is_action_pod(input.settings, pod)) {
         Ok(view) => Drain::Planned(Box::new(DrainPlan::of(&view, input.settings.run.drain_timeout_seconds))),
         Err(unknown) => Drain::Unknown { unknown },
     }

@@ -53,14 +53,14 @@ impl Account {
 
     /// Whether it is a service account of ours; roles of people are bound by whoever installs maint.
     #[must_use]
-    pub const fn is_ours(self) -> bool {
+    pub const fn is_service_account(self) -> bool {
         matches!(self, Self::Service | Self::Probe)
     }
 }
 
 /// Where a right holds.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Place {
+pub enum RbacScope {
     /// Cluster-scoped objects, and all namespaces.
     Cluster,
     /// One namespace.
@@ -69,7 +69,7 @@ pub enum Place {
 
 /// The folder of `deploy/` that grants it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Part {
+pub enum DeployComponent {
     /// `deploy/base`
     Base,
     /// `deploy/pod-log`, which also takes `nodes/proxy` away.
@@ -84,7 +84,7 @@ pub enum Part {
 
 /// What a right is about.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Subject {
+pub enum RuleTarget {
     /// A kind, or a subresource of it.
     Resource {
         /// API group; empty for core.
@@ -100,15 +100,15 @@ pub enum Subject {
 
 /// One right.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Grant {
+pub struct Permission {
     /// Who.
     pub account: Account,
     /// By which folder.
-    pub part: Part,
+    pub component: DeployComponent,
     /// Where.
-    pub place: Place,
+    pub scope: RbacScope,
     /// On what.
-    pub subject: Subject,
+    pub target: RuleTarget,
     /// The verbs of RBAC.
     pub verbs: &'static [&'static str],
     /// What for; a comment in the manifest.
@@ -116,18 +116,18 @@ pub struct Grant {
 }
 
 /// A row without its account: kind, place, verbs, why.
-type Row = (Place, Subject, &'static [&'static str], &'static str);
+type Row = (RbacScope, RuleTarget, &'static [&'static str], &'static str);
 
-const fn all(group: &'static str, resource: &'static str) -> Subject {
-    Subject::Resource { group, resource, names: &[] }
+const fn all(group: &'static str, resource: &'static str) -> RuleTarget {
+    RuleTarget::Resource { group, resource, names: &[] }
 }
 
-const fn named(group: &'static str, resource: &'static str, names: &'static [&'static str]) -> Subject {
-    Subject::Resource { group, resource, names }
+const fn named(group: &'static str, resource: &'static str, names: &'static [&'static str]) -> RuleTarget {
+    RuleTarget::Resource { group, resource, names }
 }
 
-const CLUSTER: Place = Place::Cluster;
-const IN_OWN: Place = Place::Namespace(OWN);
+const CLUSTER: RbacScope = RbacScope::Cluster;
+const IN_OWN: RbacScope = RbacScope::Namespace(OWN);
 const COORDINATION: &str = "coordination.k8s.io";
 const EVENTS_GROUP: &str = "events.k8s.io";
 
@@ -164,7 +164,7 @@ const SERVICE: &[Row] = &[
     ),
     (IN_OWN, all(EVENTS_GROUP, "events"), &["create", "patch"], "Events about our own pods"),
     (
-        Place::Namespace(EVENTS),
+        RbacScope::Namespace(EVENTS),
         all(EVENTS_GROUP, "events"),
         &["create", "patch"],
         "Events about nodes and records, which have no namespace of their own",
@@ -173,7 +173,7 @@ const SERVICE: &[Row] = &[
 
 /// Action `pod` and the pod that sets kured's sentinel.
 const SERVICE_ACTIONS: &[Row] = &[(
-    Place::Namespace(ACTIONS),
+    RbacScope::Namespace(ACTIONS),
     all("", "pods"),
     &["create", "delete"],
     "pods that act on a node; whoever may create pods here is root on every node",
@@ -181,7 +181,7 @@ const SERVICE_ACTIONS: &[Row] = &[(
 
 /// The canary's pod, which has no right itself.
 const SERVICE_CANARY: &[Row] = &[(
-    Place::Namespace(names::CANARY),
+    RbacScope::Namespace(names::CANARY),
     all("", "pods"),
     &["create", "delete"],
     "the canary; this namespace admits restricted pods only",
@@ -189,7 +189,7 @@ const SERVICE_CANARY: &[Row] = &[(
 
 /// kured's lock.
 const SERVICE_KURED: &[Row] = &[(
-    Place::Namespace(KURED),
+    RbacScope::Namespace(KURED),
     named("apps", "daemonsets", &["kured"]),
     &["patch"],
     "kured's lock is an annotation of its DaemonSet; RBAC cannot narrow patch to it, and kured's pods are privileged",
@@ -198,12 +198,12 @@ const SERVICE_KURED: &[Row] = &[(
 /// Nothing else, ever.
 const PROBE: &[Row] = &[
     (CLUSTER, all("", "nodes/proxy"), &["get"], "the matrix: a fresh dial and /healthz of every kubelet"),
-    (CLUSTER, Subject::Path("/readyz"), &["get"], "each API server, where system:public-info-viewer was taken away"),
+    (CLUSTER, RuleTarget::Path("/readyz"), &["get"], "each API server, where system:public-info-viewer was taken away"),
 ];
 
 /// Instead of `nodes/proxy`.
 const PROBE_POD_LOG: &[Row] =
-    &[(Place::Namespace(POD_LOG), all("", "pods/log"), &["get"], "the matrix: logs of pods that write nothing")];
+    &[(RbacScope::Namespace(POD_LOG), all("", "pods/log"), &["get"], "the matrix: logs of pods that write nothing")];
 
 const VIEWER: &[Row] = &[
     (CLUSTER, all(names::GROUP, "maintenances"), &["get", "list", "watch"], "runs"),
@@ -235,26 +235,26 @@ const OPERATOR: &[Row] = &[
 
 /// Every right, in the order of the manifests.
 #[must_use]
-pub fn grants() -> Vec<Grant> {
-    let mut grants = Vec::new();
-    let mut add = |account, part, rows: &[Row]| {
-        for (place, subject, verbs, why) in rows {
-            grants.push(Grant { account, part, place: *place, subject: *subject, verbs, why });
+pub fn permissions() -> Vec<Permission> {
+    let mut permissions = Vec::new();
+    let mut add = |account, component, rows: &[Row]| {
+        for (scope, target, verbs, why) in rows {
+            permissions.push(Permission { account, component, scope: *scope, target: *target, verbs, why });
         }
     };
     let reads = reads();
-    add(Account::Service, Part::Base, &reads);
-    add(Account::Service, Part::Base, SERVICE);
-    add(Account::Service, Part::Actions, SERVICE_ACTIONS);
-    add(Account::Service, Part::Canary, SERVICE_CANARY);
-    add(Account::Service, Part::Kured, SERVICE_KURED);
-    add(Account::Probe, Part::Base, PROBE);
-    add(Account::Probe, Part::PodLog, PROBE_POD_LOG);
-    add(Account::Viewer, Part::Base, VIEWER);
-    add(Account::Checker, Part::Base, &reads);
-    add(Account::Operator, Part::Base, VIEWER);
-    add(Account::Operator, Part::Base, OPERATOR);
-    grants
+    add(Account::Service, DeployComponent::Base, &reads);
+    add(Account::Service, DeployComponent::Base, SERVICE);
+    add(Account::Service, DeployComponent::Actions, SERVICE_ACTIONS);
+    add(Account::Service, DeployComponent::Canary, SERVICE_CANARY);
+    add(Account::Service, DeployComponent::Kured, SERVICE_KURED);
+    add(Account::Probe, DeployComponent::Base, PROBE);
+    add(Account::Probe, DeployComponent::PodLog, PROBE_POD_LOG);
+    add(Account::Viewer, DeployComponent::Base, VIEWER);
+    add(Account::Checker, DeployComponent::Base, &reads);
+    add(Account::Operator, DeployComponent::Base, VIEWER);
+    add(Account::Operator, DeployComponent::Base, OPERATOR);
+    permissions
 }
 
 /// What the sources list. Kinds of which only some namespaces are read are granted in all: which ones is a setting, and
@@ -262,11 +262,11 @@ pub fn grants() -> Vec<Grant> {
 fn reads() -> Vec<Row> {
     let mut rows: Vec<Row> = Vec::new();
     for SourceSpec { group, resource, namespaces, .. } in SOURCES {
-        let place = match namespaces {
+        let scope = match namespaces {
             Namespaces::Own => IN_OWN,
             _ => CLUSTER,
         };
-        let row: Row = (place, all(group, resource), &["list"], "what the gates read");
+        let row: Row = (scope, all(group, resource), &["list"], "what the gates read");
         if !rows.contains(&row) {
             rows.push(row);
         }
@@ -276,8 +276,8 @@ fn reads() -> Vec<Row> {
 
 /// The roles and bindings of a folder, as YAML.
 #[must_use]
-pub fn manifest(part: Part) -> String {
-    manifest::text(part)
+pub fn manifest(component: DeployComponent) -> String {
+    manifest::text(component)
 }
 
 #[cfg(test)]
@@ -286,43 +286,49 @@ mod tests {
     use crate::config::Settings;
 
     fn has(account: Account, verb: &str, wanted: &str) -> bool {
-        grants().iter().any(|grant| {
-            let same = matches!(grant.subject, Subject::Resource { resource, .. } if resource == wanted);
-            grant.account == account && same && grant.verbs.contains(&verb)
+        permissions().iter().any(|permission| {
+            let same = matches!(permission.target, RuleTarget::Resource { resource, .. } if resource == wanted);
+            permission.account == account && same && permission.verbs.contains(&verb)
         })
     }
 
     #[test]
-    fn no_right_is_wider_than_its_use() {
+    fn permissions_are_minimal() {
         let never = ["secrets", "pods/exec", "pods/attach", "pods/portforward", "roles", "clusterroles", "*"];
         let verbs = ["get", "list", "watch", "create", "update", "patch", "delete"];
-        for grant in grants() {
-            assert!(!grant.why.is_empty() && grant.verbs.iter().all(|verb| verbs.contains(verb)), "{grant:?}");
-            match grant.subject {
-                Subject::Resource { group, resource, names } => {
-                    assert!(!never.contains(&resource) && group != "*", "{grant:?}");
-                    let deletes = grant.verbs.contains(&"delete") && resource != "maintenancereports";
-                    assert!(!deletes || matches!(grant.place, Place::Namespace(ACTIONS | names::CANARY)), "{grant:?}");
+        for permission in permissions() {
+            assert!(
+                !permission.why.is_empty() && permission.verbs.iter().all(|verb| verbs.contains(verb)),
+                "{permission:?}"
+            );
+            match permission.target {
+                RuleTarget::Resource { group, resource, names } => {
+                    assert!(!never.contains(&resource) && group != "*", "{permission:?}");
+                    let deletes = permission.verbs.contains(&"delete") && resource != "maintenancereports";
+                    assert!(
+                        !deletes || matches!(permission.scope, RbacScope::Namespace(ACTIONS | names::CANARY)),
+                        "{permission:?}"
+                    );
                     let narrowed = !names.is_empty() && resource != "serviceaccounts/token";
-                    let blind = grant.verbs.iter().any(|verb| matches!(*verb, "create" | "list" | "watch"));
-                    assert!(!(narrowed && blind), "names do not narrow these verbs: {grant:?}");
-                    assert!(resource != "serviceaccounts/token" || names == [names::PROBE_ACCOUNT], "{grant:?}");
+                    let blind = permission.verbs.iter().any(|verb| matches!(*verb, "create" | "list" | "watch"));
+                    assert!(!(narrowed && blind), "names do not narrow these verbs: {permission:?}");
+                    assert!(resource != "serviceaccounts/token" || names == [names::PROBE_ACCOUNT], "{permission:?}");
                 }
-                Subject::Path(path) => assert_eq!(path, "/readyz"),
+                RuleTarget::Path(path) => assert_eq!(path, "/readyz"),
             }
         }
     }
 
     #[test]
-    fn only_the_probe_reaches_kubelets_and_it_does_nothing_else() {
+    fn only_the_probe_account_reaches_kubelets() {
         for account in Account::ALL {
             assert_eq!(has(*account, "get", "nodes/proxy"), *account == Account::Probe, "{account:?}");
         }
-        assert_eq!(grants().iter().filter(|grant| grant.account == Account::Probe).count(), 3);
+        assert_eq!(permissions().iter().filter(|permission| permission.account == Account::Probe).count(), 3);
     }
 
     #[test]
-    fn people_have_what_their_verbs_need() {
+    fn user_roles_cover_their_subcommands() {
         // Account, verb, resource, wanted.
         let rows = [
             (Account::Viewer, "list", "maintenances", true),
@@ -354,7 +360,7 @@ mod tests {
     }
 
     #[test]
-    fn the_namespaces_are_the_default_ones() {
+    fn namespaces_match_the_default_settings() {
         let settings = Settings::default();
         assert_eq!((settings.namespace.as_str(), settings.action.pod.namespace.as_str()), (OWN, ACTIONS));
     }

@@ -6,15 +6,15 @@ pub(crate) mod conditions;
 pub mod delivery;
 mod draining;
 pub mod events;
+pub mod findings;
 mod follow;
 pub mod kured;
 #[cfg(test)]
 mod testing;
 mod time;
-pub mod why;
 mod window;
 
+pub use findings::FindingReport;
 pub use follow::{Follow, waits_for_done};
 pub use time::length;
-pub use why::FindingReport;
-pub use window::{WindowInput, WindowVerdict, is_ripe, name_of, schedule, window_report};
+pub use window::{WindowInput, WindowVerdict, is_ready_to_report, schedule, window_report, window_report_name};

@@ -10,7 +10,7 @@
 //!   or its entry in the EndpointSlice, is missed.
 
 mod document;
-mod look;
+mod observed;
 mod since;
 #[cfg(test)]
 mod tests;
@@ -23,17 +23,17 @@ use crate::api::names;
 use crate::config::Settings;
 use crate::facts::Facts;
 
-pub use document::{GreenMatrix, SinceEntry, parse_api_servers};
-pub use look::{GateLook, Look, ServersLook};
-pub use since::{Since, since_of_wish};
+pub use document::{HealthyMatrix, SinceEntry, parse_api_servers};
+pub use observed::{ObservedGate, ObservedServers, ObservedState};
+pub use since::{FindingTimes, fill_since_from_request};
 
 /// The time of the last green matrix is written anew at most this often while nothing else of it changes, in seconds.
-const MATRIX_AGAIN_SECONDS: i64 = 600;
+const MATRIX_REFRESH_SECONDS: i64 = 600;
 
 /// A key that is there and cannot be understood.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
 #[error("ConfigMap {}: data.{key} cannot be read: {problem}", names::STATE_CONFIG_MAP)]
-pub struct Unreadable {
+pub struct UnreadableKey {
     /// The key.
     pub key: &'static str,
     /// What is wrong with it.
@@ -50,23 +50,23 @@ pub struct Decision {
     /// Keys to be written, with their new text; empty where nothing changed.
     pub data: BTreeMap<&'static str, String>,
     /// Keys that cannot be understood.
-    pub unreadable: Vec<Unreadable>,
+    pub unreadable: Vec<UnreadableKey>,
     /// A later leader has written it: ours is over.
-    pub overtaken: bool,
+    pub superseded: bool,
 }
 
 /// Decides what is written over `old` (empty where there is no ConfigMap yet).
 #[must_use]
-pub fn decide(old: &BTreeMap<String, String>, look: &Look, term: i64, now: Timestamp) -> Decision {
+pub fn decide(old: &BTreeMap<String, String>, observed: &ObservedState, term: i64, now: Timestamp) -> Decision {
     let mut change = Change { old, decision: Decision::default() };
     let written = change.read(names::STATE_TERM_KEY, parse_term);
     if matches!(written, Key::Known(known) if known > term) {
-        return Decision { overtaken: true, ..change.decision };
+        return Decision { superseded: true, ..change.decision };
     }
     change.write(names::STATE_TERM_KEY, term.to_string());
-    servers(&mut change, look);
-    matrix(&mut change, look);
-    findings(&mut change, look, now);
+    servers(&mut change, observed);
+    matrix(&mut change, observed);
+    findings(&mut change, observed, now);
     change.decision
 }
 
@@ -111,7 +111,7 @@ impl Change<'_> {
         match parse(text) {
             Ok(value) => Key::Known(value),
             Err(problem) => {
-                let unreadable = Unreadable { key, problem, text: text.clone(), replaced: false };
+                let unreadable = UnreadableKey { key, problem, text: text.clone(), replaced: false };
                 self.decision.unreadable.push(unreadable);
                 Key::Unreadable
             }
@@ -129,51 +129,53 @@ impl Change<'_> {
     }
 }
 
-fn servers(change: &mut Change<'_>, look: &Look) {
+fn servers(change: &mut Change<'_>, observed: &ObservedState) {
     let key = names::STATE_API_SERVERS_KEY;
     let known = change.read(key, parse_api_servers);
-    let Some(seen) = &look.servers else { return };
+    let Some(seen) = &observed.servers else { return };
     let next = match known {
-        Key::Unreadable => match &seen.whole {
+        Key::Unreadable => match &seen.complete {
             // The labels of the nodes and the API servers' own entries agree: that is proof enough to begin anew.
-            Some(whole) => whole.clone(),
+            Some(complete) => complete.clone(),
             None => return,
         },
-        Key::Missing => seen.good.clone(),
+        Key::Missing => seen.ready.clone(),
         Key::Known(mut known) => {
             let before = known.clone();
-            known.extend(seen.good.clone());
-            known.retain(|name, address| seen.may_still_be(name, address));
+            known.extend(seen.ready.clone());
+            known.retain(|name, address| seen.may_still_exist(name, address));
             // Nothing at all is no answer: the last ones that were good stay expected.
             if known.is_empty() { before } else { known }
         }
     };
     if !next.is_empty() || change.old.contains_key(key) {
-        change.write(key, document::text(&next));
+        change.write(key, document::to_json(&next));
     }
 }
 
-fn matrix(change: &mut Change<'_>, look: &Look) {
-    let known = change.read(names::STATE_MATRIX_KEY, GreenMatrix::parse);
-    let Some(green) = &look.matrix else { return };
-    let again = match &known {
-        Key::Known(old) => !old.is_like(green) || green.at.duration_since(old.at).as_secs() >= MATRIX_AGAIN_SECONDS,
+fn matrix(change: &mut Change<'_>, observed: &ObservedState) {
+    let known = change.read(names::STATE_MATRIX_KEY, HealthyMatrix::parse);
+    let Some(healthy) = &observed.matrix else { return };
+    let needs_write = match &known {
+        Key::Known(old) => {
+            !old.has_same_result(healthy) || healthy.at.duration_since(old.at).as_secs() >= MATRIX_REFRESH_SECONDS
+        }
         Key::Missing | Key::Unreadable => true,
     };
-    if again {
-        change.write(names::STATE_MATRIX_KEY, document::text(green));
+    if needs_write {
+        change.write(names::STATE_MATRIX_KEY, document::to_json(healthy));
     }
 }
 
-fn findings(change: &mut Change<'_>, look: &Look, now: Timestamp) {
+fn findings(change: &mut Change<'_>, observed: &ObservedState, now: Timestamp) {
     let known = change.read(names::STATE_SINCE_KEY, SinceEntry::parse_list);
-    if look.gates.is_empty() {
+    if observed.gates.is_empty() {
         return;
     }
     let missing = matches!(known, Key::Missing);
     let old = if let Key::Known(old) = known { old } else { Vec::new() };
-    let next = since::next(old, look, now);
+    let next = since::next(old, observed, now);
     if !(missing && next.is_empty()) {
-        change.write(names::STATE_SINCE_KEY, document::text(&next));
+        change.write(names::STATE_SINCE_KEY, document::to_json(&next));
     }
 }

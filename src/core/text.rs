@@ -21,7 +21,7 @@ pub(crate) fn excerpt(text: &str) -> String {
 
 /// Text from the cluster without anything that steers a terminal: control characters become `\u{..}`.
 #[must_use]
-pub fn tame(text: &str) -> String {
+pub fn sanitize(text: &str) -> String {
     text.chars()
         .flat_map(|c| {
             // Right-to-left overrides and their like reorder what is read, so they are shown as escapes too.
@@ -83,8 +83,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn text_from_the_cluster_cannot_steer_a_terminal() {
-        assert_eq!(tame("a\u{1b}[2Jb\nc\u{202e}d é"), "a\\u{1b}[2Jb\\nc\\u{202e}d é");
+    fn escapes_control_characters() {
+        assert_eq!(sanitize("a\u{1b}[2Jb\nc\u{202e}d é"), "a\\u{1b}[2Jb\\nc\\u{202e}d é");
     }
 
     #[test]

@@ -13,12 +13,12 @@
 //! `opening` is the one place that knows how a rule makes openings. Rules in cron notation and blackouts
 //! have their place there: they add and take away openings, and nothing else here has to know of them.
 
-mod opening;
+mod occurrence;
 mod state;
 #[cfg(test)]
 mod tests;
-mod words;
+mod time_format;
 
-pub use opening::{Opening, ended, next_openings};
+pub use occurrence::{Occurrence, ended, next_occurrences};
 pub use state::{Closed, Open, WindowState, state};
-pub use words::{local, local_time, told, universal};
+pub use time_format::{local, local_and_utc, local_time, utc_time};

@@ -18,7 +18,7 @@ use crate::runtime::Clock;
 /// Queries on their way at a time, of each protocol.
 const IN_FLIGHT: usize = 10;
 /// Bytes that are read of a datagram; without EDNS an answer has 512 at most.
-const DATAGRAM: usize = 4096;
+const DATAGRAM_BYTES: usize = 4096;
 
 /// What became of a query that was not answered with an address, in a word.
 struct Loss(&'static str);
@@ -79,7 +79,7 @@ impl<'a> Canary<'a> {
 
     async fn count(&self, protocol: Protocol, queries: u16) -> QueryCounts {
         let mut counts = QueryCounts { asked: queries.into(), ..QueryCounts::default() };
-        let mut ends = stream::iter(1..=queries).map(|id| self.ask(protocol, id)).buffer_unordered(IN_FLIGHT);
+        let mut ends = stream::iter(1..=queries).map(|id| self.send_query(protocol, id)).buffer_unordered(IN_FLIGHT);
         while let Some(end) = ends.next().await {
             match end {
                 Ok(()) => counts.answered += 1,
@@ -89,34 +89,34 @@ impl<'a> Canary<'a> {
         counts
     }
 
-    async fn ask(&self, protocol: Protocol, id: u16) -> Result<(), Loss> {
+    async fn send_query(&self, protocol: Protocol, id: u16) -> Result<(), Loss> {
         let mut query = Packet::new_query(id);
         query.set_flags(PacketFlag::RECURSION_DESIRED);
         query.questions.push(self.question.clone());
         let query = query.build_bytes_vec().map_err(|_| MALFORMED)?;
-        let mut if_late = Loss("timeout");
-        let answer = match protocol {
-            Protocol::Udp => self.clock.timeout(self.limit, self.over_udp(&query, &mut if_late)).await,
+        let mut on_timeout = Loss("timeout");
+        let response = match protocol {
+            Protocol::Udp => self.clock.timeout(self.limit, self.over_udp(&query, &mut on_timeout)).await,
             Protocol::Tcp => self.clock.timeout(self.limit, self.over_tcp(&query)).await,
         };
-        self.judge(id, &answer.map_err(|_| if_late)??)
+        self.check_response(id, &response.map_err(|_| on_timeout)??)
     }
 
-    async fn over_udp(&self, query: &[u8], if_late: &mut Loss) -> Result<Vec<u8>, Loss> {
+    async fn over_udp(&self, query: &[u8], on_timeout: &mut Loss) -> Result<Vec<u8>, Loss> {
         let any: IpAddr =
             if self.server.is_ipv4() { Ipv4Addr::UNSPECIFIED.into() } else { Ipv6Addr::UNSPECIFIED.into() };
         let socket = UdpSocket::bind((any, 0)).await?;
         socket.connect(self.server).await?;
         socket.send(query).await?;
         loop {
-            let mut answer = vec![0; DATAGRAM];
-            let length = socket.recv(&mut answer).await?;
-            answer.truncate(length);
+            let mut response = vec![0; DATAGRAM_BYTES];
+            let length = socket.recv(&mut response).await?;
+            response.truncate(length);
             // The id comes first. Another one may be a late answer to whoever had this port before: ours can still come.
-            if answer.get(..2) == query.get(..2) {
-                return Ok(answer);
+            if response.get(..2) == query.get(..2) {
+                return Ok(response);
             }
-            *if_late = WRONG_ID;
+            *on_timeout = WRONG_ID;
         }
     }
 
@@ -124,22 +124,22 @@ impl<'a> Canary<'a> {
         let length = u16::try_from(query.len()).map_err(|_| MALFORMED)?;
         let mut stream = TcpStream::connect(self.server).await?;
         stream.write_all(&[&length.to_be_bytes(), query].concat()).await?;
-        let mut answer = vec![0; stream.read_u16().await?.into()];
-        stream.read_exact(&mut answer).await?;
-        Ok(answer)
+        let mut response = vec![0; stream.read_u16().await?.into()];
+        stream.read_exact(&mut response).await?;
+        Ok(response)
     }
 
-    fn judge(&self, id: u16, answer: &[u8]) -> Result<(), Loss> {
+    fn check_response(&self, id: u16, response: &[u8]) -> Result<(), Loss> {
         // Asked of the header alone, since the rest may be cut anywhere. One address always fits.
-        let header = answer.first_chunk::<12>().ok_or(MALFORMED)?;
+        let header = response.first_chunk::<12>().ok_or(MALFORMED)?;
         if header_buffer::has_flags(header, PacketFlag::TRUNCATION).unwrap_or(false) {
             return Err(Loss("truncated"));
         }
-        let answer = Packet::parse(answer).map_err(|_| MALFORMED)?;
-        let has_address = answer.answers.iter().any(|record| self.question.qtype == record.rdata.type_code().into());
-        Err(match answer.rcode() {
-            _ if answer.id() != id => WRONG_ID,
-            _ if !answer.has_flags(PacketFlag::RESPONSE) => MALFORMED,
+        let response = Packet::parse(response).map_err(|_| MALFORMED)?;
+        let has_address = response.answers.iter().any(|record| self.question.qtype == record.rdata.type_code().into());
+        Err(match response.rcode() {
+            _ if response.id() != id => WRONG_ID,
+            _ if !response.has_flags(PacketFlag::RESPONSE) => MALFORMED,
             RCODE::NoError if has_address => return Ok(()),
             RCODE::NoError => Loss("no-address"),
             RCODE::ServerFailure => Loss("SERVFAIL"),
@@ -155,14 +155,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_nameserver_is_asked_and_no_other() {
-        for (text, wanted) in [
+    fn uses_only_the_first_nameserver() {
+        for (text, expected) in [
             ("search svc.cluster.local\nnameserver 10.43.0.10\nnameserver 10.0.0.1\n", Some("10.43.0.10:53")),
             ("# nameserver 10.0.0.1\nnameserver\tfd00::a # ours", Some("[fd00::a]:53")),
             ("nameserver rubbish\nnameserver 10.0.0.1", None),
             ("options ndots:5", None),
         ] {
-            assert_eq!(first_nameserver(text).map(|server| server.to_string()).as_deref(), wanted, "{text}");
+            assert_eq!(first_nameserver(text).map(|server| server.to_string()).as_deref(), expected, "{text}");
         }
     }
 }

@@ -12,8 +12,8 @@ use std::time::Duration;
 
 use cel::{ExecutionError, Value};
 use maint_core::api::{Evidence, Reason};
-use maint_core::config::custom::{Cel, Over};
-use maint_core::facts::custom::{Answer, AnyObject, MAX_ITEMS};
+use maint_core::config::custom::{Cel, CelInput};
+use maint_core::facts::custom::{AnyObject, CustomResult, MAX_ITEMS};
 use maint_core::facts::{FailureKind, Item, Listed, Observation};
 use maint_core::matrix::classify::one_line;
 
@@ -32,19 +32,19 @@ type Failure = (FailureKind, String);
 ///
 /// # Errors
 /// What is wrong with it, as the rest of a sentence about it.
-pub fn check(question: &Cel) -> Result<(), String> {
-    evaluate(question, Vec::new(), COMPILE_LIMIT, &Budget::default()).map(drop).map_err(|(_, why)| why)
+pub fn check(gate: &Cel) -> Result<(), String> {
+    evaluate(gate, Vec::new(), COMPILE_LIMIT, &Budget::default()).map(drop).map_err(|(_, why)| why)
 }
 
 /// What an expression says of the objects of its kind that it selects.
-pub async fn answer(question: Cel, listed: Listed<AnyObject>) -> Observation<Answer> {
+pub async fn evaluate_gate(gate: Cel, listed: Listed<AnyObject>) -> Observation<CustomResult> {
     match listed {
         Observation::NotAsked => Observation::NotAsked,
         Observation::Absent { at } => Observation::Absent { at },
         Observation::Failed { kind, detail, at } => Observation::Failed { kind, detail, at },
         Observation::Known { value, at } => {
-            let judged = tokio::task::spawn_blocking(move || judge(&question, value, EVALUATE_LIMIT)).await;
-            match judged.unwrap_or_else(|ended| Err((FailureKind::Server, ended.to_string()))) {
+            let result = tokio::task::spawn_blocking(move || evaluate_items(&gate, value, EVALUATE_LIMIT)).await;
+            match result.unwrap_or_else(|ended| Err((FailureKind::Server, ended.to_string()))) {
                 Ok(value) => Observation::Known { value, at },
                 Err((kind, detail)) => Observation::Failed { kind, detail, at },
             }
@@ -53,24 +53,21 @@ pub async fn answer(question: Cel, listed: Listed<AnyObject>) -> Observation<Ans
 }
 
 /// A part of a list proves nothing.
-pub(crate) fn too_many(question: &Cel) -> Failure {
-    (
-        FailureKind::Partial,
-        format!("more than {MAX_ITEMS} {}; narrow them by namespace or labels", question.selection()),
-    )
+pub(crate) fn too_many(gate: &Cel) -> Failure {
+    (FailureKind::Partial, format!("more than {MAX_ITEMS} {}; narrow them by namespace or labels", gate.selection()))
 }
 
-fn judge(question: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> Result<Answer, Failure> {
-    let (kind, mut objects) = (question.kind.as_str(), Vec::new());
+fn evaluate_items(gate: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> Result<CustomResult, Failure> {
+    let (kind, mut objects) = (gate.kind.as_str(), Vec::new());
     for item in items {
         match item {
-            Item::Good(mut object) if question.selects(&object.metadata) => {
+            Item::Good(mut object) if gate.selects(&object.metadata) => {
                 // Items of a list have these in some answers and not in others.
-                object.value["apiVersion"] = question.api_version.as_str().into();
+                object.value["apiVersion"] = gate.api_version.as_str().into();
                 object.value["kind"] = kind.into();
                 objects.push((object.name(kind), value_of(object.value)));
             }
-            Item::Good(object) if question.namespace.is_some() && object.metadata.namespace.is_empty() => {
+            Item::Good(object) if gate.namespace.is_some() && object.metadata.namespace.is_empty() => {
                 let evidence =
                     Evidence::new(object.name(kind), "metadata.namespace", "missing", "a gate without `namespace`");
                 return Ok(vec![(Reason::ObservationMalformed, evidence)]);
@@ -84,46 +81,45 @@ fn judge(question: &Cel, items: Vec<Item<AnyObject>>, limit: Duration) -> Result
         }
     }
     if objects.len() > MAX_ITEMS {
-        return Err(too_many(question));
+        return Err(too_many(gate));
     }
     // Whatever is said of all of nothing is true.
-    if objects.is_empty() && !question.allow_empty {
-        return Ok(vec![(Reason::CustomGateSelectorEmpty, Evidence::new(question.selection(), "count", "0", ">= 1"))]);
+    if objects.is_empty() && !gate.allow_empty {
+        return Ok(vec![(Reason::CustomGateSelectorEmpty, Evidence::new(gate.selection(), "count", "0", ">= 1"))]);
     }
-    if question.over == Over::List {
+    if gate.over == CelInput::List {
         let all: Vec<Value> = objects.into_iter().map(|(_, value)| value).collect();
-        objects = vec![(question.selection(), all.into())];
+        objects = vec![(gate.selection(), all.into())];
     }
-    evaluate(question, objects, limit, &Budget::default())
-        .map_err(|(kind, why)| (kind, format!("the expression {why}")))
+    evaluate(gate, objects, limit, &Budget::default()).map_err(|(kind, why)| (kind, format!("the expression {why}")))
 }
 
 /// Compiles, and evaluates for each of the named values.
 fn evaluate(
-    question: &Cel,
+    gate: &Cel,
     subjects: Vec<(String, Value)>,
     limit: Duration,
     budget: &Budget,
-) -> Result<Answer, Failure> {
-    let variable = match question.over {
-        Over::Each => "object",
-        Over::List => "objects",
+) -> Result<CustomResult, Failure> {
+    let variable = match gate.over {
+        CelInput::Each => "object",
+        CelInput::List => "objects",
     };
-    let (source, shared) = (question.expression.clone(), budget.clone());
-    let ((tell_compiled, compiled), (tell_answer, answer)) = (mpsc::channel(), mpsc::channel());
+    let (source, shared) = (gate.expression.clone(), budget.clone());
+    let ((compiled_tx, compiled), (answer_tx, answer)) = (mpsc::channel(), mpsc::channel());
     // Sending fails only where nobody waits any more.
     let work = move || match Program::compile(&source, variable, &shared) {
-        Err(why) => drop(tell_compiled.send(Err(why))),
+        Err(why) => drop(compiled_tx.send(Err(why))),
         Ok(mut program) => {
-            let _ = tell_compiled.send(Ok(()));
-            let faults = subjects.into_iter().filter_map(|(name, value)| fault(name, program.run(value)));
-            let _ = tell_answer.send(faults.collect::<Answer>());
+            let _ = compiled_tx.send(Ok(()));
+            let faults = subjects.into_iter().filter_map(|(name, value)| to_failure(name, program.run(value)));
+            let _ = answer_tx.send(faults.collect::<CustomResult>());
         }
     };
     let thread = std::thread::Builder::new().name("cel".to_owned()).stack_size(STACK_BYTES);
     thread.spawn(work).map_err(|error| (FailureKind::Server, format!("got no thread: {error}")))?;
     let gave_up = |error, limit: Duration| {
-        budget.end();
+        budget.revoke();
         match error {
             RecvTimeoutError::Timeout => (FailureKind::Timeout, format!("takes more than {} s", limit.as_secs())),
             RecvTimeoutError::Disconnected => (FailureKind::Server, "made the interpreter fail".to_owned()),
@@ -138,7 +134,7 @@ fn evaluate(
     Ok(answer)
 }
 
-fn fault(name: String, result: Result<Value, ExecutionError>) -> Option<(Reason, Evidence)> {
+fn to_failure(name: String, result: Result<Value, ExecutionError>) -> Option<(Reason, Evidence)> {
     let of_expression =
         |reason, value: &str| Some((reason, Evidence::new(&name, "the expression", one_line(value), "true")));
     let absent = |field: String| {

@@ -15,7 +15,7 @@ mod unpooled;
 pub use access::{Access, AccessOptions, FALLBACK_SERVER_NAME, connect, connect_at};
 pub use error::ClientError;
 pub use exchange::{Exchange, get};
-pub use failover::{Failover, Rotation, Turn};
+pub use failover::{EndpointAttempt, Failover, Rotation};
 pub use fetch::{Fetch, HttpFetch};
 pub use transport::{Failure, FailureClass, NoToken, classify};
 

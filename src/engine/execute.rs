@@ -24,21 +24,21 @@ use k8s_openapi::api::core::v1::Pod;
 use maint_core::api::names;
 use maint_core::api::record::{Maintenance, MaintenanceStatus};
 use maint_core::config::Settings;
-use maint_core::drain::{Answer, Eviction};
-use maint_core::plan::{Act, FINALIZER};
+use maint_core::drain::{Eviction, EvictionResponse};
+use maint_core::plan::{Effect, FINALIZER};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-pub use call::{Calls, Form, KubeCalls, Reply, WRITE_LIMIT, message_of, send};
+pub use call::{BodyFormat, Calls, KubeCalls, Reply, WRITE_LIMIT, message_of, send};
 pub(crate) use call::{name_in, page_of};
 pub use error::WriteError;
-pub use eviction::{EVICTION_LIMIT, Seen, answer_of};
+pub use eviction::{EVICTION_LIMIT, PodPresence, classify_eviction};
 pub(crate) use kured_lock::patch as lock_patch;
 pub use port::Fenced;
 pub use report::{KubeReports, REPORTS, Reports};
 pub use state::StateWrite;
 
-use crate::lead::LeaseGuard;
+use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
 
 /// Path of the records.
@@ -54,14 +54,14 @@ impl KubeFenced {
     /// A writer. The client must not retry by itself.
     #[must_use]
     pub const fn new(client: kube::Client, clock: Clock, settings: Settings) -> Self {
-        Self::through(KubeCalls::new(client, clock), settings)
+        Self::with_calls(KubeCalls::new(client, clock), settings)
     }
 }
 
 impl<C> KubeFenced<C> {
     /// A writer through these calls.
     #[must_use]
-    pub const fn through(calls: C, settings: Settings) -> Self {
+    pub const fn with_calls(calls: C, settings: Settings) -> Self {
         Self { calls, settings }
     }
 }
@@ -72,22 +72,22 @@ impl<C: Calls> KubeFenced<C> {
         guard: &LeaseGuard,
         method: Method,
         path: &str,
-        form: Form,
+        form: BodyFormat,
         body: Value,
     ) -> Result<Arc<Value>, WriteError> {
         // The lease must outlive the longest time that this request can be on its way.
         guard.check(WRITE_LIMIT).map_err(|error| WriteError::NotLeading(error.to_string()))?;
-        let answer = self.calls.call(method.clone(), path, form, body).await;
-        match &answer {
+        let response = self.calls.call(method.clone(), path, form, body).await;
+        match &response {
             Ok(_) => tracing::debug!(%method, path, "wrote"),
             Err(error) => tracing::info!(%method, path, category = error.category(), %error, "did not write"),
         }
-        answer
+        response
     }
 
     async fn create_pod(&self, guard: &LeaseGuard, namespace: &str, pod: Pod) -> Result<(), WriteError> {
         let path = format!("/api/v1/namespaces/{namespace}/pods?fieldManager=maint");
-        match self.call(guard, Method::POST, &path, Form::Json, json!(pod)).await {
+        match self.call(guard, Method::POST, &path, BodyFormat::Json, json!(pod)).await {
             // It is there already: its name is the record's, so it is ours.
             Ok(_) | Err(WriteError::Conflict(_)) => Ok(()),
             Err(error) => Err(error),
@@ -97,28 +97,28 @@ impl<C: Calls> KubeFenced<C> {
     async fn delete_pod(&self, guard: &LeaseGuard, namespace: &str, name: &str, uid: &str) -> Result<(), WriteError> {
         let path = format!("/api/v1/namespaces/{namespace}/pods/{name}");
         let body = json!({"preconditions": {"uid": uid}, "gracePeriodSeconds": 5});
-        match self.call(guard, Method::DELETE, &path, Form::Json, body).await {
+        match self.call(guard, Method::DELETE, &path, BodyFormat::Json, body).await {
             Ok(_) | Err(WriteError::NotFound(_)) => Ok(()),
             Err(error) => Err(error),
         }
     }
 
-    async fn finalizer(
+    async fn set_finalizer(
         &self,
         guard: &LeaseGuard,
         record: &Maintenance,
-        wanted: bool,
+        present: bool,
     ) -> Result<Arc<Value>, WriteError> {
         let mut finalizers = record.metadata.finalizers.clone().unwrap_or_default();
         finalizers.retain(|one| one != FINALIZER);
-        if wanted {
+        if present {
             finalizers.push(FINALIZER.to_owned());
         }
         let body = json!({
             "metadata": {"resourceVersion": record.metadata.resource_version, "finalizers": finalizers},
         });
         let path = format!("{RECORDS}/{}?fieldManager=maint", record.metadata.name.as_deref().unwrap_or_default());
-        self.call(guard, Method::PATCH, &path, Form::Merge, body).await
+        self.call(guard, Method::PATCH, &path, BodyFormat::Merge, body).await
     }
 }
 
@@ -134,8 +134,8 @@ impl<C: Calls> Fenced for KubeFenced<C> {
         let body = serde_json::to_value(&next).map_err(|error| WriteError::Invalid(error.to_string()))?;
         let name = record.metadata.name.as_deref().unwrap_or_default();
         let path = format!("{RECORDS}/{name}/status?fieldManager=maint");
-        let answer = self.call(guard, Method::PUT, &path, Form::Json, body).await?;
-        Maintenance::deserialize(&*answer).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
+        let response = self.call(guard, Method::PUT, &path, BodyFormat::Json, body).await?;
+        Maintenance::deserialize(&*response).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
     }
 
     async fn write_state(&self, guard: &LeaseGuard, write: &StateWrite) -> Result<(), WriteError> {
@@ -143,10 +143,10 @@ impl<C: Calls> Fenced for KubeFenced<C> {
         let body = state::body(write, &self.settings.namespace);
         if write.resource_version.is_none() {
             let path = format!("{base}?fieldManager=maint");
-            return self.call(guard, Method::POST, &path, Form::Json, body).await.map(drop);
+            return self.call(guard, Method::POST, &path, BodyFormat::Json, body).await.map(drop);
         }
         let path = format!("{base}/{}?fieldManager=maint", names::STATE_CONFIG_MAP);
-        self.call(guard, Method::PATCH, &path, Form::Merge, body).await.map(drop)
+        self.call(guard, Method::PATCH, &path, BodyFormat::Merge, body).await.map(drop)
     }
 
     async fn evict(
@@ -154,61 +154,61 @@ impl<C: Calls> Fenced for KubeFenced<C> {
         guard: &LeaseGuard,
         node: &str,
         eviction: &Eviction,
-        seen: Seen,
-    ) -> Result<Answer, WriteError> {
-        self.evict_one(guard, node, eviction, seen).await
+        presence: PodPresence,
+    ) -> Result<EvictionResponse, WriteError> {
+        self.evict_one(guard, node, eviction, presence).await
     }
 
-    async fn perform(&self, guard: &LeaseGuard, record: &Maintenance, act: &Act) -> Result<(), WriteError> {
-        match act {
-            Act::AddFinalizer => self.finalizer(guard, record, true).await.map(drop),
-            Act::RemoveFinalizer => match self.finalizer(guard, record, false).await {
+    async fn perform(&self, guard: &LeaseGuard, record: &Maintenance, effect: &Effect) -> Result<(), WriteError> {
+        match effect {
+            Effect::AddFinalizer => self.set_finalizer(guard, record, true).await.map(drop),
+            Effect::RemoveFinalizer => match self.set_finalizer(guard, record, false).await {
                 Err(WriteError::NotFound(_)) => Ok(()),
                 other => other.map(drop),
             },
             // Each has an answer of its own, which is not to be lost.
-            Act::Evict(_) => Err(WriteError::Invalid("evictions are sent one by one".to_owned())),
-            Act::CreateActionPod { name, node, boot_id } => {
+            Effect::Evict(_) => Err(WriteError::Invalid("evictions are sent one by one".to_owned())),
+            Effect::CreateActionPod { name, node, boot_id } => {
                 let pod = action_pod::manifest(&self.settings.action.pod, name, node, boot_id);
                 self.create_pod(guard, &self.settings.action.pod.namespace, pod).await
             }
-            Act::DeleteActionPod { name, uid } => {
+            Effect::DeleteActionPod { name, uid } => {
                 self.delete_pod(guard, &self.settings.action.pod.namespace, name, uid).await
             }
-            Act::CreateSentinelPod { name, node, path, mark, wanted_on } => {
+            Effect::CreateSentinelPod { name, node, path, mark, wanted_on } => {
                 let settings = &self.settings.kured.sentinel;
-                let asked = sentinel_pod::Asked { name, node, path, mark, wanted_on: wanted_on.as_deref() };
-                let pod = sentinel_pod::manifest(settings, &asked);
+                let request = sentinel_pod::SentinelRequest { name, node, path, mark, wanted_on: wanted_on.as_deref() };
+                let pod = sentinel_pod::manifest(settings, &request);
                 self.create_pod(guard, &settings.namespace, pod).await
             }
-            Act::DeleteSentinelPod { name, uid } => {
+            Effect::DeleteSentinelPod { name, uid } => {
                 self.delete_pod(guard, &self.settings.kured.sentinel.namespace, name, uid).await
             }
-            Act::CreatePreflightPod { name, node, of } => {
+            Effect::CreatePreflightPod { name, node, of } => {
                 let pod = preflight_pod::manifest(&self.settings, of, name, node);
                 self.create_pod(guard, of.namespace(&self.settings), pod).await
             }
-            Act::DeletePreflightPod { namespace, name, uid } => self.delete_pod(guard, namespace, name, uid).await,
-            Act::CreateCanaryPod { name, node, mark } => {
+            Effect::DeletePreflightPod { namespace, name, uid } => self.delete_pod(guard, namespace, name, uid).await,
+            Effect::CreateCanaryPod { name, node, mark } => {
                 let pod = canary_pod::manifest(&self.settings.canary, record, name, node, mark);
                 self.create_pod(guard, names::CANARY, pod).await
             }
-            Act::DeleteCanaryPod { name, uid } => self.delete_pod(guard, names::CANARY, name, uid).await,
-            Act::SetLock(set) => {
+            Effect::DeleteCanaryPod { name, uid } => self.delete_pod(guard, names::CANARY, name, uid).await,
+            Effect::SetLock(set) => {
                 let path = kured_lock::path(set);
-                match self.call(guard, Method::PATCH, &path, Form::Patch, kured_lock::patch(set)).await {
+                match self.call(guard, Method::PATCH, &path, BodyFormat::Patch, kured_lock::patch(set)).await {
                     // The API server says this for a failed `test`, with no detail: somebody wrote first.
                     Err(WriteError::Invalid(message)) => Err(WriteError::Conflict(message)),
                     other => other.map(drop),
                 }
             }
-            Act::Cordon { node, .. }
-            | Act::Uncordon { node, .. }
-            | Act::DropOwner { node, .. }
-            | Act::MarkProven { node, .. } => {
-                let Some(body) = node::patch(act) else { return Ok(()) };
+            Effect::Cordon { node, .. }
+            | Effect::Uncordon { node, .. }
+            | Effect::DropOwner { node, .. }
+            | Effect::MarkVerified { node, .. } => {
+                let Some(body) = node::patch(effect) else { return Ok(()) };
                 let path = format!("/api/v1/nodes/{node}?fieldManager=maint");
-                self.call(guard, Method::PATCH, &path, Form::Merge, body).await.map(drop)
+                self.call(guard, Method::PATCH, &path, BodyFormat::Merge, body).await.map(drop)
             }
         }
     }

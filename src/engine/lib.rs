@@ -9,10 +9,10 @@
 pub mod canary;
 pub mod cel;
 pub mod client;
-pub mod deliver;
-pub mod drive;
+pub mod controller;
 pub mod execute;
-pub mod lead;
+pub mod leader;
+pub mod notify;
 pub mod observe;
 pub mod ports;
 pub mod probe;

@@ -30,11 +30,11 @@ use crate::client::{Access, AccessOptions, ClientError, Fetch, HttpFetch, connec
 use crate::ports::{Observe, Reader, Servers, Wanted};
 use crate::probe::{ProbeServers, Prober};
 use crate::runtime::Clock;
-use list::About;
+use list::NodeFilter;
 
-pub(crate) use api_servers::{READYZ_LIMIT, ask_again, readyz};
-pub use api_servers::{ServerClient, ask_all};
-pub use expected::{Expected, Origin, expected};
+pub(crate) use api_servers::{READYZ_LIMIT, readyz, recheck_server};
+pub use api_servers::{ServerClient, check_servers};
+pub use expected::{ExpectedServer, Origin, expected};
 pub use reader::{KubeReader, PAGE_LIMIT};
 
 /// Sources that are read at a time.
@@ -64,7 +64,7 @@ impl<R: Reader, S: Servers> Observer<R, S> {
     }
 
     /// The same with another way to what lies beside the API.
-    pub fn fetching_by<F: Fetch>(self, fetch: F) -> Observer<R, S, F> {
+    pub fn with_fetch<F: Fetch>(self, fetch: F) -> Observer<R, S, F> {
         let Self { reader, servers, settings, clock, prober, .. } = self;
         Observer { reader, servers, settings, clock, prober, fetch }
     }
@@ -78,9 +78,9 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
     }
 
     /// Reads the listed sources into the facts; all others are left as they are.
-    async fn lists(&self, sources: &BTreeSet<SourceId>, about: About<'_>, facts: &mut Facts) {
+    async fn lists(&self, sources: &BTreeSet<SourceId>, filter: NodeFilter<'_>, facts: &mut Facts) {
         let permits = Semaphore::new(CONCURRENT_SOURCES);
-        let mut lists = Lists { observer: self, sources, about, permits: &permits, reads: Vec::new() };
+        let mut lists = Lists { observer: self, sources, filter, permits: &permits, reads: Vec::new() };
         facts.visit_lists(&mut lists);
         join_in_order(lists.reads).await;
     }
@@ -106,12 +106,12 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
                 return;
             }
         };
-        let asked = ask_all(&self.servers, &self.clock, expected).await;
+        let checked = check_servers(&self.servers, &self.clock, expected).await;
         if wanted.sources.contains(&SourceId::Matrix) {
-            let target = wanted.target.as_deref().filter(|_| !wanted.every_pair);
-            facts.matrix = self.sweep(&asked, target, facts).await;
+            let target = wanted.target.as_deref().filter(|_| !wanted.all_paths);
+            facts.matrix = self.sweep(&checked, target, facts).await;
         }
-        let value = asked.into_iter().map(|server| server.server).collect();
+        let value = checked.into_iter().map(|server| server.server).collect();
         facts.api_servers = Observation::Known { value, at };
     }
 
@@ -132,7 +132,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observer<R, S, F> {
             return Observation::Failed { kind, detail: format!("probe pod-log: {detail}"), at };
         }
         let logs = Logs::choose(&settings.pod_log_namespace, &pods, &facts.nodes);
-        self.prober.sweep_by(Some(&logs), servers, &nodes, target, settings.full_matrix_limit).await
+        self.prober.sweep_with_logs(Some(&logs), servers, &nodes, target, settings.full_matrix_limit).await
     }
 }
 
@@ -141,16 +141,16 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
         // First, so that waiting for somebody else's server makes no fact of the cluster older.
         let mut facts = Facts { custom: Box::pin(self.custom(wanted)).await, ..Facts::default() };
         let mut sources = wanted.with_dependencies();
-        if wanted.probes() {
-            let begun = self.clock.instant();
+        if wanted.needs_probes() {
+            let started = self.clock.instant();
             let first = Wanted::PROBE_SOURCES.iter().copied().collect();
-            self.lists(&first, About::default(), &mut facts).await;
+            self.lists(&first, NodeFilter::default(), &mut facts).await;
             Box::pin(self.probe(wanted, &mut facts)).await;
-            if self.clock.instant().duration_since(begun) > Duration::from_secs(LONG_SWEEP_SECONDS) {
+            if self.clock.instant().duration_since(started) > Duration::from_secs(LONG_SWEEP_SECONDS) {
                 facts.custom = Box::pin(self.custom(wanted)).await;
                 Box::pin(self.probe(&Wanted::default(), &mut facts)).await;
             }
-            if self.clock.instant().duration_since(begun) <= Duration::from_secs(REUSE_SECONDS) {
+            if self.clock.instant().duration_since(started) <= Duration::from_secs(REUSE_SECONDS) {
                 sources.retain(|source| !first.contains(source));
             }
         }
@@ -160,8 +160,8 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
         let of_kured = sources.remove(&SourceId::KuredPods);
         let of_network = sources.remove(&SourceId::NetworkAgentPods);
         let cnpg = sources.remove(&SourceId::CnpgPods);
-        let about = About { target: wanted.target.as_deref(), this_node_only: false };
-        self.lists(&sources, about, &mut facts).await;
+        let filter = NodeFilter { target: wanted.target.as_deref(), this_node_only: false };
+        self.lists(&sources, filter, &mut facts).await;
         if of_kured {
             let selectors = kured::pod_selectors(&facts.daemon_sets);
             let spec = &KuredPod::SPEC;
@@ -176,7 +176,7 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
         }
         // Where there is no cluster of CloudNativePG nobody asks for its pods, and nobody lists them.
         if cnpg && facts.cnpg_clusters.known().is_some_and(|clusters| !clusters.is_empty()) {
-            let row = list::Row { spec: &Pod::CNPG, about };
+            let row = list::ListRequest { spec: &Pod::CNPG, filter };
             facts.cnpg_pods = list::read(&self.reader, &self.clock, &self.settings, row).await;
         }
         Box::pin(self.follow_up(&sources, &mut facts)).await;
@@ -184,14 +184,14 @@ impl<R: Reader, S: Servers, F: Fetch> Observe for Observer<R, S, F> {
     }
 
     async fn observe_around(&self, wanted: &Wanted) -> Facts {
-        let rests = [SourceId::KuredPods, SourceId::CnpgPods, SourceId::NetworkAgentPods, SourceId::Alerts];
-        if wanted.probes() || rests.iter().any(|source| wanted.sources.contains(source)) {
+        let dependent = [SourceId::KuredPods, SourceId::CnpgPods, SourceId::NetworkAgentPods, SourceId::Alerts];
+        if wanted.needs_probes() || dependent.iter().any(|source| wanted.sources.contains(source)) {
             // Those rest on all nodes, on other lists, or on nothing of the API.
             return self.observe(wanted).await;
         }
         let mut facts = Facts::default();
-        let about = About { target: wanted.target.as_deref(), this_node_only: true };
-        self.lists(&wanted.sources, about, &mut facts).await;
+        let filter = NodeFilter { target: wanted.target.as_deref(), this_node_only: true };
+        self.lists(&wanted.sources, filter, &mut facts).await;
         facts
     }
 }
@@ -206,7 +206,7 @@ impl LiveObserver {
     /// As [`connect`].
     pub async fn connect(options: &AccessOptions, settings: Arc<Settings>, clock: Clock) -> Result<Self, ClientError> {
         let (access, client) = connect(options, &clock).await?;
-        Ok(Self::through(client, &access, options, settings, clock))
+        Ok(Self::from_client(client, &access, options, settings, clock))
     }
 
     /// The same through one API server at its own address, `host:port`.
@@ -220,10 +220,10 @@ impl LiveObserver {
         clock: Clock,
     ) -> Result<Self, ClientError> {
         let (access, client) = connect_at(options, address, &clock).await?;
-        Ok(Self::through(client, &access, options, settings, clock))
+        Ok(Self::from_client(client, &access, options, settings, clock))
     }
 
-    fn through(
+    fn from_client(
         client: kube::Client,
         access: &Access,
         options: &AccessOptions,
@@ -246,7 +246,7 @@ impl LiveObserver {
 struct Lists<'a, R, S, F> {
     observer: &'a Observer<R, S, F>,
     sources: &'a BTreeSet<SourceId>,
-    about: About<'a>,
+    filter: NodeFilter<'a>,
     permits: &'a Semaphore,
     reads: Vec<BoxFuture<'a, ()>>,
 }
@@ -256,11 +256,13 @@ impl<'a, R: Reader, S: Servers, F: Fetch> ListVisitor<'a> for Lists<'a, R, S, F>
         if live != LiveRead::Direct || !self.sources.contains(&spec.id) {
             return;
         }
-        let Self { observer, about, permits, .. } = *self;
+        let Self { observer, filter, permits, .. } = *self;
         self.reads.push(Box::pin(async move {
             // The semaphore is never closed; without a permit the source is read all the same.
             let _permit = permits.acquire().await.ok();
-            *into = list::read(&observer.reader, &observer.clock, &observer.settings, list::Row { spec, about }).await;
+            *into =
+                list::read(&observer.reader, &observer.clock, &observer.settings, list::ListRequest { spec, filter })
+                    .await;
         }));
     }
 }

@@ -11,7 +11,7 @@ use std::future::Future;
 use maint_core::api::SourceId;
 use maint_core::facts::log_pod::Log;
 use maint_core::facts::{Facts, FailureKind, Item, Source, SourceSpec};
-use maint_core::matrix::classify::Answer;
+use maint_core::matrix::classify::ProbeResult;
 
 use crate::client::ClientError;
 use crate::runtime::Clock;
@@ -26,7 +26,7 @@ pub struct Wanted {
     /// this node's column and row alone. None asks for the pods of every node and for every pair.
     pub target: Option<String>,
     /// Every pair of the matrix is asked although a node is named.
-    pub every_pair: bool,
+    pub all_paths: bool,
 }
 
 impl Wanted {
@@ -38,7 +38,7 @@ impl Wanted {
     #[must_use]
     pub fn with_dependencies(&self) -> BTreeSet<SourceId> {
         let mut sources = self.sources.clone();
-        if self.probes() {
+        if self.needs_probes() {
             sources.extend(Self::PROBE_SOURCES);
         }
         if sources.contains(&SourceId::KuredPods) || sources.contains(&SourceId::NetworkAgentPods) {
@@ -54,7 +54,7 @@ impl Wanted {
 
     /// Whether API servers are to be asked at their own addresses.
     #[must_use]
-    pub fn probes(&self) -> bool {
+    pub fn needs_probes(&self) -> bool {
         self.sources.contains(&SourceId::ApiServers) || self.sources.contains(&SourceId::Matrix)
     }
 }
@@ -155,12 +155,12 @@ impl ReadError {
 /// Asks one API server what the matrix is made of.
 pub trait Probes: Clone + Send + Sync {
     /// Asks, and waits for the answer at most as long as the question allows.
-    fn ask(&self, clock: &Clock, question: Question<'_>) -> impl Future<Output = Asked> + Send;
+    fn probe(&self, clock: &Clock, request: ProbeRequest<'_>) -> impl Future<Output = ProbeReply> + Send;
 }
 
 /// A question to one API server.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Question<'a> {
+pub enum ProbeRequest<'a> {
     /// Is it ready?
     Readyz,
     /// Does a new connection to this node's kubelet come about?
@@ -173,9 +173,9 @@ pub enum Question<'a> {
 
 /// What came of a question.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Asked {
+pub struct ProbeReply {
     /// The answer, or why there is none.
-    pub answer: Answer,
+    pub answer: ProbeResult,
     /// The certificate is good and does not name the address.
     pub wrong_name: bool,
 }

@@ -11,5 +11,5 @@ mod outcome;
 mod sweep;
 
 pub use account::{ProbeIdentity, ProbeServers};
-pub use cells::chosen;
+pub use cells::select_cells;
 pub use sweep::Prober;

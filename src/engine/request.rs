@@ -10,13 +10,13 @@ mod events;
 use std::sync::Arc;
 
 use http::Method;
-use maint_core::api::record::{Maintenance, MaintenanceReport, Word};
-use maint_core::api::{Acceptance, Asked, names};
+use maint_core::api::record::{Maintenance, MaintenanceReport, OperatorCommand};
+use maint_core::api::{Acceptance, LastQuery, names};
 use maint_core::plan::{LockChange, SetLock};
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use crate::execute::{Calls, Form, KubeCalls, RECORDS, REPORTS, WriteError, lock_patch};
+use crate::execute::{BodyFormat, Calls, KubeCalls, RECORDS, REPORTS, WriteError, lock_patch};
 use crate::runtime::Clock;
 
 /// The spec fields that may change after creation.
@@ -72,20 +72,20 @@ impl Requests {
     /// A port for maint's namespace.
     #[must_use]
     pub fn new(client: kube::Client, clock: Clock, namespace: String) -> Self {
-        Self::through(KubeCalls::new(client, clock.clone()), clock, namespace)
+        Self::with_calls(KubeCalls::new(client, clock.clone()), clock, namespace)
     }
 }
 
 impl<C> Requests<C> {
     /// A port for maint's namespace, through these calls.
     #[must_use]
-    pub const fn through(calls: C, clock: Clock, namespace: String) -> Self {
+    pub const fn with_calls(calls: C, clock: Clock, namespace: String) -> Self {
         Self { calls, clock, namespace }
     }
 }
 
 impl<C: Calls> Requests<C> {
-    async fn call(&self, method: Method, path: &str, form: Form, body: Value) -> Result<Arc<Value>, WriteError> {
+    async fn call(&self, method: Method, path: &str, form: BodyFormat, body: Value) -> Result<Arc<Value>, WriteError> {
         self.calls.call(method, path, form, body).await
     }
 
@@ -95,17 +95,18 @@ impl<C: Calls> Requests<C> {
     /// [`WriteError::Conflict`] where one of that name exists; [`WriteError::NotFound`] where the CRD is missing.
     pub async fn create(&self, record: &Maintenance) -> Result<Maintenance, WriteError> {
         let body = serde_json::to_value(record).map_err(|error| WriteError::Invalid(error.to_string()))?;
-        let answer = self.call(Method::POST, &format!("{RECORDS}?fieldManager=maint-cli"), Form::Json, body).await?;
-        Maintenance::deserialize(&*answer).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
+        let response =
+            self.call(Method::POST, &format!("{RECORDS}?fieldManager=maint-cli"), BodyFormat::Json, body).await?;
+        Maintenance::deserialize(&*response).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
     }
 
     /// Writes a wish of the service itself down. False: a record of that name exists, since another replica made it.
     ///
     /// # Errors
     /// [`WriteError::NotFound`] where the CRD is missing; see [`WriteError`].
-    pub async fn wish(&self, record: &Maintenance) -> Result<bool, WriteError> {
+    pub async fn create_pending(&self, record: &Maintenance) -> Result<bool, WriteError> {
         let body = serde_json::to_value(record).map_err(|error| WriteError::Invalid(error.to_string()))?;
-        match self.call(Method::POST, &format!("{RECORDS}?fieldManager=maint"), Form::Json, body).await {
+        match self.call(Method::POST, &format!("{RECORDS}?fieldManager=maint"), BodyFormat::Json, body).await {
             Ok(_) => Ok(true),
             Err(WriteError::Conflict(_)) => Ok(false),
             Err(error) => Err(error),
@@ -116,24 +117,27 @@ impl<C: Calls> Requests<C> {
     ///
     /// # Errors
     /// [`WriteError::Conflict`] where somebody wrote the record since it was read: the next question tells it anew.
-    pub async fn asked(&self, record: &Maintenance, asked: &Asked) -> Result<(), WriteError> {
-        let text = serde_json::to_string(asked).map_err(|error| WriteError::Invalid(error.to_string()))?;
+    pub async fn record_query(&self, record: &Maintenance, query: &LastQuery) -> Result<(), WriteError> {
+        let text = serde_json::to_string(query).map_err(|error| WriteError::Invalid(error.to_string()))?;
         let body = json!({"metadata": {
             "resourceVersion": record.metadata.resource_version,
             "annotations": {names::ANNOTATION_ASKED: text},
         }});
         let name = record.metadata.name.as_deref().unwrap_or_default();
-        self.call(Method::PATCH, &format!("{RECORDS}/{name}?fieldManager=maint"), Form::Merge, body).await.map(drop)
+        self.call(Method::PATCH, &format!("{RECORDS}/{name}?fieldManager=maint"), BodyFormat::Merge, body)
+            .await
+            .map(drop)
     }
 
     /// Lets runs start although a post-check is not clear.
     ///
     /// # Errors
     /// See [`WriteError`].
-    pub async fn accept(&self, report: &str, word: &Acceptance) -> Result<MaintenanceReport, WriteError> {
-        let (path, body) = (format!("{REPORTS}/{report}?fieldManager=maint-cli"), json!({"spec": {"accepted": word}}));
-        let answer = self.call(Method::PATCH, &path, Form::Merge, body).await?;
-        MaintenanceReport::deserialize(&*answer).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
+    pub async fn accept(&self, report: &str, command: &Acceptance) -> Result<MaintenanceReport, WriteError> {
+        let (path, body) =
+            (format!("{REPORTS}/{report}?fieldManager=maint-cli"), json!({"spec": {"accepted": command}}));
+        let response = self.call(Method::PATCH, &path, BodyFormat::Merge, body).await?;
+        MaintenanceReport::deserialize(&*response).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
     }
 
     /// Says a word in a record. With the record's resourceVersion it is a compare-and-swap: of two that claim a
@@ -141,18 +145,18 @@ impl<C: Calls> Requests<C> {
     ///
     /// # Errors
     /// See [`WriteError`].
-    pub async fn say(
+    pub async fn send_command(
         &self,
         name: &str,
         field: Field,
-        word: &Word,
+        command: &OperatorCommand,
         resource_version: Option<&str>,
     ) -> Result<(), WriteError> {
-        let mut body = json!({"spec": {field.as_str(): word}});
+        let mut body = json!({"spec": {field.as_str(): command}});
         if let Some(version) = resource_version {
             body["metadata"] = json!({"resourceVersion": version});
         }
-        self.call(Method::PATCH, &format!("{RECORDS}/{name}?fieldManager=maint-cli"), Form::Merge, body).await?;
+        self.call(Method::PATCH, &format!("{RECORDS}/{name}?fieldManager=maint-cli"), BodyFormat::Merge, body).await?;
         Ok(())
     }
 
@@ -162,7 +166,7 @@ impl<C: Calls> Requests<C> {
     /// See [`WriteError`].
     pub async fn supersede(&self, name: &str, by: &str) -> Result<(), WriteError> {
         let body = json!({"spec": {"supersededBy": by}});
-        self.call(Method::PATCH, &format!("{RECORDS}/{name}?fieldManager=maint-cli"), Form::Merge, body).await?;
+        self.call(Method::PATCH, &format!("{RECORDS}/{name}?fieldManager=maint-cli"), BodyFormat::Merge, body).await?;
         Ok(())
     }
 
@@ -175,7 +179,7 @@ impl<C: Calls> Requests<C> {
         let text = halt.map(Value::to_string);
         let patch = json!({"data": {names::CONTROL_HALT_KEY: text}});
         let one = format!("{base}/{}?fieldManager=maint-cli", names::CONTROL_CONFIG_MAP);
-        match self.call(Method::PATCH, &one, Form::Merge, patch).await {
+        match self.call(Method::PATCH, &one, BodyFormat::Merge, patch).await {
             Err(WriteError::NotFound(_)) if halt.is_none() => Ok(()),
             Err(WriteError::NotFound(_)) => {
                 let body = json!({
@@ -183,7 +187,9 @@ impl<C: Calls> Requests<C> {
                     "metadata": {"name": names::CONTROL_CONFIG_MAP, "namespace": self.namespace},
                     "data": {names::CONTROL_HALT_KEY: text},
                 });
-                self.call(Method::POST, &format!("{base}?fieldManager=maint-cli"), Form::Json, body).await.map(drop)
+                self.call(Method::POST, &format!("{base}?fieldManager=maint-cli"), BodyFormat::Json, body)
+                    .await
+                    .map(drop)
             }
             other => other.map(drop),
         }
@@ -197,7 +203,7 @@ impl<C: Calls> Requests<C> {
         let text = hold.map(Value::to_string);
         let body = json!({"metadata": {"annotations": {names::ANNOTATION_HOLD: text}}});
         let path = format!("/api/v1/nodes/{node}?fieldManager=maint-cli");
-        self.call(Method::PATCH, &path, Form::Merge, body).await.map(drop)
+        self.call(Method::PATCH, &path, BodyFormat::Merge, body).await.map(drop)
     }
 
     /// Takes somebody out of kured's lock.
@@ -217,7 +223,7 @@ impl<C: Calls> Requests<C> {
             "/apis/apps/v1/namespaces/{}/daemonsets/{}?fieldManager=maint-cli",
             lock.namespace, lock.daemon_set
         );
-        match self.call(Method::PATCH, &path, Form::Patch, lock_patch(&set)).await {
+        match self.call(Method::PATCH, &path, BodyFormat::Patch, lock_patch(&set)).await {
             // A failed `test` is 422 with no word of why; the path and the value are ours and right.
             Err(WriteError::Invalid(_)) => {
                 Err(WriteError::Conflict("kured's lock is no longer what was read".to_owned()))

@@ -8,8 +8,10 @@ mod live;
 mod replica;
 mod ticks;
 
-pub use health::{Health, Shown, health_routes};
-pub use kured::{ApiQuestions, BUDGET, Fetch, HttpFetch, Peer, QuestionPort, Questions, Records, View, routes};
+pub use health::{Health, StatusProvider, health_routes};
+pub use kured::{
+    ApiQueryPort, BUDGET, Fetch, HttpFetch, NodeRecords, Peer, QueryHandler, QueryPort, QuerySnapshot, routes,
+};
 pub use listen::{accept, listen};
 pub use live::{LiveOptions, ServeError, serve};
 pub use replica::{Replica, ReplicaEnd};

@@ -28,8 +28,8 @@ pub(crate) fn env() -> (Env, TaskOwner) {
 }
 
 /// A client over a function.
-pub(crate) fn client(answer: impl Fn(Request) -> Reply + Send + Sync + 'static) -> kube::Client {
-    kube::Client::new(tower::service_fn(answer), "default")
+pub(crate) fn client(respond: impl Fn(Request) -> Reply + Send + Sync + 'static) -> kube::Client {
+    kube::Client::new(tower::service_fn(respond), "default")
 }
 
 /// An answer.
@@ -63,7 +63,7 @@ pub(crate) fn no_such_path() -> Reply {
 }
 
 /// A body that breaks off after its first part.
-pub(crate) fn cut(status: u16, part: &'static str) -> Reply {
+pub(crate) fn truncated(status: u16, part: &'static str) -> Reply {
     let frames: Vec<Result<Frame<Bytes>, Error>> =
         vec![Ok(Frame::data(Bytes::from(part))), Err("connection reset".into())];
     let body = StreamBody::new(futures_util::stream::iter(frames)).boxed_unsync();
@@ -72,7 +72,7 @@ pub(crate) fn cut(status: u16, part: &'static str) -> Reply {
 }
 
 /// No answer, ever.
-pub(crate) fn silence() -> Reply {
+pub(crate) fn no_response() -> Reply {
     Box::pin(std::future::pending())
 }
 
@@ -81,26 +81,26 @@ pub(crate) fn refused() -> Reply {
     Box::pin(async { Err(Error::from(std::io::Error::from(std::io::ErrorKind::ConnectionRefused))) })
 }
 
-type Answer = Arc<dyn Fn(&Request) -> Reply + Send + Sync>;
+type Responder = Arc<dyn Fn(&Request) -> Reply + Send + Sync>;
 
 /// API servers by address, each a function; what was asked is kept.
 #[derive(Clone, Default)]
 pub(crate) struct FakeServers {
-    answers: BTreeMap<String, Answer>,
+    responders: BTreeMap<String, Responder>,
     /// `address path`, with ` upgrade` behind it where the request asks for one.
-    pub asked: Arc<Mutex<Vec<String>>>,
+    pub requests: Arc<Mutex<Vec<String>>>,
 }
 
 impl FakeServers {
     /// Adds a server.
-    pub fn with(mut self, address: &str, answer: impl Fn(&Request) -> Reply + Send + Sync + 'static) -> Self {
-        self.answers.insert(address.to_owned(), Arc::new(answer));
+    pub fn with(mut self, address: &str, respond: impl Fn(&Request) -> Reply + Send + Sync + 'static) -> Self {
+        self.responders.insert(address.to_owned(), Arc::new(respond));
         self
     }
 
     /// How many requests had this in them.
     pub fn count(&self, part: &str) -> usize {
-        self.asked.lock().expect("not poisoned").iter().filter(|asked| asked.contains(part)).count()
+        self.requests.lock().expect("not poisoned").iter().filter(|requests| requests.contains(part)).count()
     }
 }
 
@@ -108,15 +108,15 @@ impl Servers for FakeServers {
     type Client = kube::Client;
 
     fn client(&self, address: &str, _: Option<&str>) -> Result<kube::Client, ClientError> {
-        let answer = self.answers.get(address).cloned().ok_or_else(|| ClientError::BadAddress {
+        let respond = self.responders.get(address).cloned().ok_or_else(|| ClientError::BadAddress {
             address: address.to_owned(),
             detail: "no such server in this test".to_owned(),
         })?;
-        let (asked, address) = (Arc::clone(&self.asked), address.to_owned());
+        let (requests, address) = (Arc::clone(&self.requests), address.to_owned());
         Ok(client(move |request| {
             let upgrade = if is_upgrade(&request) { " upgrade" } else { "" };
-            asked.lock().expect("not poisoned").push(format!("{address} {}{upgrade}", request.uri()));
-            answer(&request)
+            requests.lock().expect("not poisoned").push(format!("{address} {}{upgrade}", request.uri()));
+            respond(&request)
         }))
     }
 }

@@ -10,9 +10,9 @@ pub mod error;
 mod evict;
 pub mod http;
 pub mod kinds;
+pub mod link;
 mod managed;
 pub mod object;
-pub mod passage;
 pub mod patch;
 pub mod proxy;
 mod read;
@@ -35,7 +35,7 @@ use jiff::Timestamp;
 use serde_json::Value;
 
 pub use delete::{DeleteOptions, Deleted};
-pub use error::Refusal;
+pub use error::StatusError;
 pub use evict::EvictionRefused;
 pub use kinds::{Kind, Kinds, Resource};
 pub use read::{ListOptions, Listing};
@@ -120,7 +120,7 @@ pub struct Store {
     history: VecDeque<Arc<Change>>,
     /// The earliest revision whose state can still be told.
     oldest: u64,
-    kept: usize,
+    history_limit: usize,
     random: Random,
     wakers: Vec<Waker>,
     /// Webhooks that refuse evictions.
@@ -129,7 +129,7 @@ pub struct Store {
 
 impl Store {
     /// Revisions that are kept for watches and stale reads unless told otherwise.
-    pub const KEPT: usize = 20_000;
+    pub const DEFAULT_HISTORY_LIMIT: usize = 20_000;
 
     /// An empty store with the namespaces that every cluster has.
     #[must_use]
@@ -140,7 +140,7 @@ impl Store {
             revision: 1000,
             history: VecDeque::new(),
             oldest: 1000,
-            kept: Self::KEPT,
+            history_limit: Self::DEFAULT_HISTORY_LIMIT,
             random: Random::new(seed),
             wakers: Vec::new(),
             webhooks: Webhooks::default(),
@@ -154,8 +154,8 @@ impl Store {
     }
 
     /// Keeps only so many revisions; older watches get 410.
-    pub fn keep(&mut self, revisions: usize) {
-        self.kept = revisions;
+    pub fn set_history_limit(&mut self, revisions: usize) {
+        self.history_limit = revisions;
         self.trim();
     }
 
@@ -166,7 +166,7 @@ impl Store {
     }
 
     fn trim(&mut self) {
-        while self.history.len() > self.kept {
+        while self.history.len() > self.history_limit {
             if let Some(change) = self.history.pop_front() {
                 self.oldest = change.revision;
             }
@@ -259,7 +259,7 @@ impl Store {
             self.serve_definition(&object);
         }
         if kind.group.is_empty() && kind.resource == "nodes" {
-            managed::begin(&mut object, "kubelet", now);
+            managed::init(&mut object, "kubelet", now);
         }
         let key = ObjectKey { resource: kind.stored_as(), namespace, name };
         self.put(key.clone(), Some(object));
@@ -290,11 +290,11 @@ impl Store {
 
     /// Takes an object away, bypassing finalizers and grace. Answers whether it was there.
     pub fn remove(&mut self, key: &ObjectKey) -> bool {
-        let there = self.object(key).is_some();
-        if there {
+        let exists = self.object(key).is_some();
+        if exists {
             self.put(key.clone(), None);
         }
-        there
+        exists
     }
 
     /// A suffix for a generated name.
@@ -331,10 +331,10 @@ impl Store {
             Some(object) => objects.insert(place, Arc::clone(object)),
             None => objects.remove(&place),
         };
-        let answer = after.clone().or_else(|| last.clone());
+        let response = after.clone().or_else(|| last.clone());
         self.history.push_back(Arc::new(Change { revision, key, before, after, last }));
         self.trim();
         self.wake_all();
-        answer
+        response
     }
 }

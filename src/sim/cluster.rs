@@ -57,7 +57,7 @@ pub const ROLE_LABEL: &str = "role";
 
 /// Something that will happen.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Due {
+pub enum ClusterEvent {
     /// A kubelet renews its lease.
     Kubelet(String),
     /// The node lifecycle controller looks at all nodes.
@@ -122,7 +122,7 @@ pub enum Write {
     /// The API servers of a node go down or come up.
     Servers(String, bool),
     /// Something more will happen after some time.
-    Later(Duration, Due),
+    Later(Duration, ClusterEvent),
 }
 
 /// What the world knows beside the store.
@@ -141,15 +141,15 @@ pub struct State {
     /// Longhorn, where it acts; elsewhere its objects stay as a scenario sets them.
     pub longhorn: Option<Longhorn>,
     /// The same as its objects show it.
-    longhorn_shown: Option<Longhorn>,
+    longhorn_published: Option<Longhorn>,
 }
 
 /// The world.
 #[derive(Debug)]
 pub struct World {
     state: State,
-    queue: BTreeMap<(Timestamp, u64), Due>,
-    waiting: BTreeSet<Due>,
+    queue: BTreeMap<(Timestamp, u64), ClusterEvent>,
+    waiting: BTreeSet<ClusterEvent>,
     sequence: u64,
     cursor: u64,
 }
@@ -165,16 +165,16 @@ impl World {
             acting: BTreeMap::new(),
             random: Random::new(seed),
             longhorn: None,
-            longhorn_shown: None,
+            longhorn_published: None,
         };
         let mut world =
             Self { state, queue: BTreeMap::new(), waiting: BTreeSet::new(), sequence: 0, cursor: store.revision() };
-        for due in [Due::Monitor, Due::Etcd, Due::ServerSlice] {
-            world.later(now, Duration::ZERO, due);
+        for due in [ClusterEvent::Monitor, ClusterEvent::Etcd, ClusterEvent::ServerSlice] {
+            world.schedule(now, Duration::ZERO, due);
         }
         for (key, object) in store.snapshot() {
-            for (delay, due) in observe::follow(&key, None, Some(&object), &world.state.settings) {
-                world.later(now, delay, due);
+            for (delay, due) in observe::triggered_events(&key, None, Some(&object), &world.state.settings) {
+                world.schedule(now, delay, due);
             }
         }
         world
@@ -188,7 +188,7 @@ impl World {
     /// Lets Longhorn act from now on; its kinds must be served.
     pub fn install(&mut self, longhorn: Longhorn, now: Timestamp) {
         self.state.longhorn = Some(longhorn);
-        self.later(now, Duration::ZERO, Due::Longhorn);
+        self.schedule(now, Duration::ZERO, ClusterEvent::Longhorn);
     }
 
     /// Longhorn, where it acts; its next look shows what is changed here.
@@ -208,7 +208,7 @@ impl World {
         self.queue.keys().next().map(|(at, _)| *at)
     }
 
-    fn later(&mut self, now: Timestamp, delay: Duration, due: Due) {
+    fn schedule(&mut self, now: Timestamp, delay: Duration, due: ClusterEvent) {
         // One of a kind is enough: all reducers look at the state as it is when they fire.
         if self.waiting.insert(due.clone()) {
             let delay = SignedDuration::try_from(delay).unwrap_or(SignedDuration::MAX);
@@ -222,22 +222,22 @@ impl World {
     fn observe(&mut self, store: &Store, now: Timestamp) {
         let changes = store.changes_after(self.cursor);
         self.cursor = store.revision();
-        let follow: Vec<(Duration, Due)> = match changes {
+        let follow: Vec<(Duration, ClusterEvent)> = match changes {
             Some(changes) => changes
                 .iter()
                 .flat_map(|change| {
                     let (before, after) = (change.before.as_deref(), change.after.as_deref());
-                    observe::follow(&change.key, before, after, &self.state.settings)
+                    observe::triggered_events(&change.key, before, after, &self.state.settings)
                 })
                 .collect(),
             None => store
                 .snapshot()
                 .iter()
-                .flat_map(|(key, object)| observe::follow(key, None, Some(object), &self.state.settings))
+                .flat_map(|(key, object)| observe::triggered_events(key, None, Some(object), &self.state.settings))
                 .collect(),
         };
         for (delay, due) in follow {
-            self.later(now, delay, due);
+            self.schedule(now, delay, due);
         }
     }
 
@@ -260,7 +260,7 @@ impl World {
         if self.is_down(node) {
             return;
         }
-        let due = Due::Boot(node.to_owned());
+        let due = ClusterEvent::Boot(node.to_owned());
         let leave = self.state.settings.server_leave;
         let mut writes = nodes::power_off(&mut self.state, node, leave);
         writes.push(Write::Later(down, due.clone()));
@@ -269,7 +269,7 @@ impl World {
 
     /// Restarts k3s on a node: kubelet and API server are away for `down`; containers and the boot ID stay.
     pub fn restart_k3s(&mut self, inner: &mut Inner, node: &str, down: Duration, now: Timestamp) {
-        let (due, leave) = (Due::Restarted(node.to_owned()), self.state.settings.server_leave);
+        let (due, leave) = (ClusterEvent::Restarted(node.to_owned()), self.state.settings.server_leave);
         let mut writes = nodes::stop_k3s(&mut self.state, node, leave);
         writes.push(Write::Later(down, due.clone()));
         self.apply(inner, &due, writes, now);
@@ -277,7 +277,7 @@ impl World {
 
     /// Cuts a node's power for good, until [`Self::power_on`]; also in the middle of a reboot.
     pub fn power_off(&mut self, inner: &mut Inner, node: &str, now: Timestamp) {
-        let boot = Due::Boot(node.to_owned());
+        let boot = ClusterEvent::Boot(node.to_owned());
         self.queue.retain(|_, due| *due != boot);
         self.waiting.remove(&boot);
         let crash = self.state.settings.server_crash;
@@ -287,10 +287,10 @@ impl World {
 
     /// Brings a node back with a new boot ID.
     pub fn power_on(&mut self, node: &str, now: Timestamp) {
-        self.later(now, Duration::ZERO, Due::Boot(node.to_owned()));
+        self.schedule(now, Duration::ZERO, ClusterEvent::Boot(node.to_owned()));
     }
 
-    fn apply(&mut self, inner: &mut Inner, due: &Due, writes: Vec<Write>, now: Timestamp) {
+    fn apply(&mut self, inner: &mut Inner, due: &ClusterEvent, writes: Vec<Write>, now: Timestamp) {
         let before = inner.store.revision();
         for write in writes {
             match write {
@@ -314,11 +314,11 @@ impl World {
                 Write::Servers(node, up) => {
                     for server in inner.servers.iter_mut().filter(|server| server.node.as_deref() == Some(&*node)) {
                         server.down = !up;
-                        server.stream += 1;
+                        server.watch_epoch += 1;
                     }
                     inner.store.wake_all();
                 }
-                Write::Later(delay, due) => self.later(now, delay, due),
+                Write::Later(delay, due) => self.schedule(now, delay, due),
             }
         }
         let changes = inner.store.changes_after(before).unwrap_or_default();
@@ -360,29 +360,29 @@ fn delete(store: &mut Store, key: &ObjectKey, grace_seconds: Option<i64>, now: T
     let _gone = store.delete(&kind, &key.namespace, &key.name, &options, &Context::new(now, "kubelet"));
 }
 
-fn fire(state: &mut State, store: &Store, due: &Due, now: Timestamp) -> Vec<Write> {
+fn fire(state: &mut State, store: &Store, due: &ClusterEvent, now: Timestamp) -> Vec<Write> {
     match due {
-        Due::Kubelet(node) => nodes::kubelet(state, store, node, now),
-        Due::Monitor => nodes::monitor(state, store, now),
-        Due::Etcd => nodes::etcd(state, store, now),
-        Due::Boot(node) => nodes::boot(state, store, node, now),
-        Due::ServerUp(node) => nodes::server_up(state, store, node),
-        Due::ServerSlice => nodes::server_slice(state, store),
-        Due::Taints(node) => nodes::taints(store, node, now),
-        Due::Schedule => pods::schedule(store, now),
-        Due::Start(key, uid) => pods::start(state, store, key, uid, now),
-        Due::Stop(key, uid) => pods::stop(state, store, key, uid),
-        Due::Free(key, uid) => pods::free(store, key, uid),
-        Due::Operator(key) => operator::look(store, key),
-        Due::Act(key, uid) => pods::act(state, store, key, uid),
-        Due::Workload(key) => controllers::workload(state, store, key),
-        Due::Budgets => controllers::budgets(store, now),
-        Due::Slices => controllers::slices(store),
-        Due::Autoscalers => autoscaler::look(store, now),
-        Due::Garbage => garbage::collect(store),
-        Due::Longhorn => longhorn::look(state, store, now),
-        Due::Database(key) => cnpg::look(state, store, key, now),
-        Due::Restarted(node) => nodes::restarted_k3s(state, node),
+        ClusterEvent::Kubelet(node) => nodes::kubelet(state, store, node, now),
+        ClusterEvent::Monitor => nodes::monitor(state, store, now),
+        ClusterEvent::Etcd => nodes::etcd(state, store, now),
+        ClusterEvent::Boot(node) => nodes::boot(state, store, node, now),
+        ClusterEvent::ServerUp(node) => nodes::server_up(state, store, node),
+        ClusterEvent::ServerSlice => nodes::server_slice(state, store),
+        ClusterEvent::Taints(node) => nodes::taints(store, node, now),
+        ClusterEvent::Schedule => pods::schedule(store, now),
+        ClusterEvent::Start(key, uid) => pods::start(state, store, key, uid, now),
+        ClusterEvent::Stop(key, uid) => pods::stop(state, store, key, uid),
+        ClusterEvent::Free(key, uid) => pods::remove_finalizers(store, key, uid),
+        ClusterEvent::Operator(key) => operator::reconcile(store, key),
+        ClusterEvent::Act(key, uid) => pods::run_action(state, store, key, uid),
+        ClusterEvent::Workload(key) => controllers::workload(state, store, key),
+        ClusterEvent::Budgets => controllers::budgets(store, now),
+        ClusterEvent::Slices => controllers::slices(store),
+        ClusterEvent::Autoscalers => autoscaler::reconcile(store, now),
+        ClusterEvent::Garbage => garbage::collect(store),
+        ClusterEvent::Longhorn => longhorn::reconcile(state, store, now),
+        ClusterEvent::Database(key) => cnpg::reconcile(state, store, key, now),
+        ClusterEvent::Restarted(node) => nodes::restarted_k3s(state, node),
     }
 }
 

@@ -35,7 +35,7 @@ pub struct Capabilities {
     pub definitions: bool,
     /// A revision that the server has forgotten. A real one forgets when it starts: revision 1 is forgotten by an API
     /// server that was restarted after the first writes, and is not by a fresh one.
-    pub forgotten: Option<u64>,
+    pub compacted_revision: Option<u64>,
 }
 
 /// What a behaviour needs.
@@ -77,7 +77,7 @@ fn all() -> impl Iterator<Item = &'static Behaviour> {
         patches::BEHAVIOURS,
         lists::BEHAVIOURS,
         watches::BEHAVIOURS,
-        watches::OF_FORGOTTEN,
+        watches::WITH_COMPACTED_REVISION,
         custom::BEHAVIOURS,
         nodes::BEHAVIOURS,
         pods::BEHAVIOURS,
@@ -99,7 +99,7 @@ pub async fn run_all(client: kube::Client, capabilities: &Capabilities) -> Vec<(
             Needs::Pods => capabilities.pods,
             Needs::Namespaces => capabilities.namespaces,
             Needs::Definitions => capabilities.definitions,
-            Needs::Forgotten => capabilities.forgotten.is_some(),
+            Needs::Forgotten => capabilities.compacted_revision.is_some(),
         };
         if allowed {
             let probe = Probe::new(client.clone(), capabilities, behaviour.name);
@@ -117,7 +117,7 @@ mod tests {
     use serde_json::json;
 
     #[tokio::test(start_paused = true)]
-    async fn the_store_behaves_as_the_real_server() {
+    async fn fake_api_server_conforms() {
         let clock = Clock::starting_at("2026-11-30T02:00:00Z".parse().expect("a time"));
         let cluster = Cluster::new(1, clock, 1);
         {
@@ -136,7 +136,7 @@ mod tests {
             pods: true,
             namespaces: true,
             definitions: true,
-            forgotten: Some(1),
+            compacted_revision: Some(1),
         };
         let found = run_all(cluster.client(0, "conformance"), &capabilities).await;
         let failed: Vec<_> = found.iter().filter(|(_, result)| result.is_err()).collect();

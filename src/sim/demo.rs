@@ -3,10 +3,10 @@
 //! The service runs on the real client over the API server in memory, not over a socket: so the night is the same one
 //! at every speed and on every machine. Sockets are there for people ([`door`]), who may look at the same cluster.
 
-pub mod door;
+pub mod listeners;
 mod narrator;
 pub mod pace;
-pub mod stories;
+pub mod scenarios;
 #[cfg(test)]
 mod tests;
 
@@ -20,8 +20,8 @@ use jiff::{SignedDuration, Timestamp};
 use maint_core::api::record::MaintenanceReport;
 use maint_core::config::{PodAction, Settings, Window};
 
-pub use narrator::{Line, Voice};
-pub use stories::{STORIES, Story};
+pub use narrator::{Line, LineSource};
+pub use scenarios::{DEMO_SCENARIOS, DemoScenario};
 
 use crate::apiserver::ObjectKey;
 use crate::apiserver::http::Inner;
@@ -29,21 +29,21 @@ use crate::clock::sleep;
 use crate::scenarios::kured::{KuredEnd, KuredResult, KuredSimulation, NODES};
 use crate::scenarios::{Plan, Transport};
 use crate::trace::Step;
-use door::Door;
-use narrator::{Narrator, STORY};
+use listeners::Listeners;
+use narrator::{NARRATOR_CLIENT, Narrator};
 use pace::{Pace, Pacer};
 
 /// From the beginning of a night to its window.
-const BEFORE_THE_WINDOW: SignedDuration = SignedDuration::from_mins(4);
+const WINDOW_DELAY: SignedDuration = SignedDuration::from_mins(4);
 /// A night that is not over so long after it should be has failed.
-const AFTER_THE_STORY: SignedDuration = SignedDuration::from_mins(10);
+const OVERRUN_LIMIT: SignedDuration = SignedDuration::from_mins(10);
 /// How often the narrator looks.
-const LOOK: Duration = Duration::from_millis(500);
+const POLL_INTERVAL: Duration = Duration::from_millis(500);
 /// The seed of every story.
 const SEED: u64 = 1;
 
 /// Who is told.
-pub trait Audience {
+pub trait DemoOutput {
     /// Something happened.
     ///
     /// # Errors
@@ -60,7 +60,7 @@ pub trait Audience {
     ///
     /// # Errors
     /// As [`Self::line`].
-    fn over(&mut self, outcome: &Outcome) -> impl Future<Output = io::Result<()>>;
+    fn finished(&mut self, outcome: &Outcome) -> impl Future<Output = io::Result<()>>;
 }
 
 /// How a night came out.
@@ -73,7 +73,7 @@ pub struct Outcome {
     /// When it was over.
     pub at: Timestamp,
     /// The night itself.
-    pub night: KuredResult,
+    pub simulation: KuredResult,
 }
 
 /// The runtime of a night: one thread, and time that stands still until everybody waits.
@@ -86,35 +86,35 @@ pub fn runtime() -> io::Result<tokio::runtime::Runtime> {
 
 /// A night that is told.
 pub struct Demo<'a> {
-    story: &'a Story,
+    scenario: &'a DemoScenario,
     sim: KuredSimulation,
-    begin: Timestamp,
+    start: Timestamp,
     pacer: Pacer,
-    door: Option<&'a Door>,
+    listeners: Option<&'a Listeners>,
 }
 
 impl<'a> Demo<'a> {
     /// A night that begins at this time, whole minutes. Needs the runtime of [`runtime`]. With a door people can come
     /// in, and when the story is over the cluster's clock catches up with the machine's.
     #[must_use]
-    pub fn new(story: &'a Story, begin: Timestamp, pace: Pace, door: Option<&'a Door>) -> Self {
-        let mut setup = story.scenario.setup(&plan());
-        setup.begin = begin;
-        setup.settings.windows = story.windows(begin);
+    pub fn new(scenario: &'a DemoScenario, start: Timestamp, pace: Pace, listeners: Option<&'a Listeners>) -> Self {
+        let mut setup = scenario.simulation.setup(&plan());
+        setup.begin = start;
+        setup.settings.windows = scenario.windows(start);
         // For people who ask for a reboot themselves: kured's double has no sentinel that a pod could make.
         setup.settings.action.pod =
             PodAction { enabled: true, image: "demo@sha256:00".to_owned(), ..PodAction::default() };
-        if let Some(door) = door {
-            setup.settings.control_plane.api_server_port = door.port();
+        if let Some(listeners) = listeners {
+            setup.settings.control_plane.api_server_port = listeners.port();
             let prepare = setup.prepare;
             setup.prepare = Box::new(move |inner, now| {
                 prepare(inner, now);
-                move_in(inner, &door.addresses());
+                assign_addresses(inner, &listeners.addresses());
             });
         }
         let sim = KuredSimulation::new(Transport::Api, setup, &plan());
         let pacer = Pacer::new(sim.base.cluster.clock(), pace);
-        Self { story, sim, begin, pacer, door }
+        Self { scenario, sim, start, pacer, listeners }
     }
 
     /// The settings of the service.
@@ -127,51 +127,52 @@ impl<'a> Demo<'a> {
     ///
     /// # Errors
     /// As the audience's, and the door's if it breaks.
-    pub async fn play(&self, audience: &mut impl Audience) -> io::Result<Outcome> {
+    pub async fn run(&self, output: &mut impl DemoOutput) -> io::Result<Outcome> {
         let mut ended = Err(io::Error::other("the cluster ended before its night"));
-        let script = async { ended = self.tell(audience).await };
-        let door = async {
-            match self.door {
-                Some(door) => door.open(&self.sim.base.cluster).await,
+        let script = async { ended = self.narrate(output).await };
+        let listeners = async {
+            match self.listeners {
+                Some(listeners) => listeners.serve(&self.sim.base.cluster).await,
                 None => std::future::pending().await,
             }
         };
         tokio::select! {
             biased;
             () = self.pacer.run() => {}
-            result = door => result?,
+            result = listeners => result?,
             () = self.sim.base.drive(script) => {}
         }
         ended
     }
 
-    async fn tell(&self, audience: &mut impl Audience) -> io::Result<Outcome> {
+    async fn narrate(&self, output: &mut impl DemoOutput) -> io::Result<Outcome> {
         let baseline = self.sim.base.start();
-        let teller = RefCell::new(Teller { audience, narrator: Narrator::default(), cursor: 0, told: Vec::new() });
-        let limit = self.begin + self.story.lasts() + AFTER_THE_STORY;
+        let narration =
+            RefCell::new(Narration { output, narrator: Narrator::default(), cursor: 0, printed: Vec::new() });
+        let limit = self.start + self.scenario.max_duration() + OVERRUN_LIMIT;
         let left = limit.duration_since(self.now());
         let at_rest = tokio::select! {
             biased;
-            result = listen(&teller, &self.sim) => return Err(result),
-            () = self.story.scenario.run_script(&self.sim) => true,
+            result = poll_until_error(&narration, &self.sim) => return Err(result),
+            () = self.scenario.simulation.run_script(&self.sim) => true,
             () = sleep(left.unsigned_abs()) => false,
         };
-        let mut teller = teller.into_inner();
-        teller.look(&self.sim)?;
-        let night = self.sim.base.finish(baseline, at_rest, |history| KuredEnd::of(&self.sim, history));
-        let mut differences = self.story.scenario.differences(&night);
-        differences.extend(self.story.untold(&teller.told));
-        let report = night.end.reports.first().cloned();
-        let outcome = Outcome { differences, report, at: self.now(), night };
-        if self.door.is_some() {
+        let mut narration = narration.into_inner();
+        narration.poll(&self.sim)?;
+        let simulation = self.sim.base.finish(baseline, at_rest, |history| KuredEnd::of(&self.sim, history));
+        let mut differences = self.scenario.simulation.differences(&simulation);
+        differences.extend(self.scenario.missing_output(&narration.printed));
+        let report = simulation.end.reports.first().cloned();
+        let outcome = Outcome { differences, report, at: self.now(), simulation };
+        if self.listeners.is_some() {
             // Nobody reads the trace any more.
             self.sim.base.cluster.lock().trace.keep(false);
-            self.pacer.set(Pace::Machine);
+            self.pacer.set(Pace::SystemClock);
             while self.pacer.is_behind() {
-                sleep(LOOK).await;
+                sleep(POLL_INTERVAL).await;
             }
         }
-        teller.audience.over(&outcome).await?;
+        narration.output.finished(&outcome).await?;
         Ok(outcome)
     }
 
@@ -181,7 +182,7 @@ impl<'a> Demo<'a> {
 }
 
 /// The nodes get other addresses, and their API servers with them.
-fn move_in(inner: &mut Inner, addresses: &[IpAddr]) {
+fn assign_addresses(inner: &mut Inner, addresses: &[IpAddr]) {
     for ((server, node), address) in inner.servers.iter_mut().zip(NODES).zip(addresses) {
         server.address = address.to_string();
         inner.store.edit(&ObjectKey::node(node), |node| {
@@ -196,16 +197,16 @@ fn plan() -> Plan {
     Plan { seed: SEED, ..Plan::default() }
 }
 
-struct Teller<'a, A> {
-    audience: &'a mut A,
+struct Narration<'a, A> {
+    output: &'a mut A,
     narrator: Narrator,
     /// Steps of the trace that were read.
     cursor: usize,
-    told: Vec<Line>,
+    printed: Vec<Line>,
 }
 
-impl<A: Audience> Teller<'_, A> {
-    fn look(&mut self, sim: &KuredSimulation) -> io::Result<()> {
+impl<A: DemoOutput> Narration<'_, A> {
+    fn poll(&mut self, sim: &KuredSimulation) -> io::Result<()> {
         let now = sim.base.cluster.clock().now();
         let mut lines = Vec::new();
         {
@@ -222,36 +223,36 @@ impl<A: Audience> Teller<'_, A> {
         // Those of one look come from several sources; equal times keep their order.
         lines.sort_by_key(|line| line.at);
         for line in lines {
-            self.audience.line(&line)?;
-            self.told.push(line);
+            self.output.line(&line)?;
+            self.printed.push(line);
         }
-        self.audience.live(now, &self.narrator.live())
+        self.output.live(now, &self.narrator.live())
     }
 }
 
 /// Looks and tells, until nobody hears it.
-async fn listen<A: Audience>(teller: &RefCell<Teller<'_, A>>, sim: &KuredSimulation) -> io::Error {
+async fn poll_until_error<A: DemoOutput>(narration: &RefCell<Narration<'_, A>>, sim: &KuredSimulation) -> io::Error {
     loop {
-        if let Err(error) = teller.borrow_mut().look(sim) {
+        if let Err(error) = narration.borrow_mut().poll(sim) {
             return error;
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 impl KuredSimulation {
     /// The narrator says something.
-    fn says(&self, text: &str) {
-        let mut step = Step::act(STORY, self.base.cluster.clock().now());
+    fn narrate(&self, text: &str) {
+        let mut step = Step::act(NARRATOR_CLIENT, self.base.cluster.clock().now());
         text.clone_into(&mut step.path);
         self.base.cluster.lock().trace.push(step);
     }
 }
 
 /// A window of one day of the week, in UTC: of every day, yesterday's would have to be reported first.
-fn windows(from: Timestamp, length: SignedDuration) -> Vec<Window> {
+fn windows(from: Timestamp, duration: SignedDuration) -> Vec<Window> {
     let utc = |at: Timestamp| at.to_zoned(TimeZone::UTC);
-    let (start, end) = (utc(from).strftime("%H:%M"), utc(from + length).strftime("%H:%M"));
+    let (start, end) = (utc(from).strftime("%H:%M"), utc(from + duration).strftime("%H:%M"));
     let day = utc(from).strftime("%a").to_string().to_lowercase();
     // A window must be longer than a run is expected to take.
     let text = format!(

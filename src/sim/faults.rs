@@ -29,7 +29,7 @@ pub enum Fault {
     /// The connection breaks before the request arrives.
     LoseRequest,
     /// The request takes effect, the connection breaks before the answer.
-    LoseAnswer,
+    LoseResponse,
     /// Never answered, never done.
     HangBefore,
     /// Done, never answered.
@@ -46,7 +46,7 @@ const ON_REQUESTS: [(FaultKind, Fault); 10] = [
     (FaultKind::Unavailable, Fault::Refuse(503)),
     (FaultKind::GatewayTimeout, Fault::Refuse(504)),
     (FaultKind::LostRequest, Fault::LoseRequest),
-    (FaultKind::LostAnswer, Fault::LoseAnswer),
+    (FaultKind::LostAnswer, Fault::LoseResponse),
     (FaultKind::HangBefore, Fault::HangBefore),
     (FaultKind::HangAfter, Fault::HangAfter),
     (FaultKind::Delay, Fault::Delay(Duration::ZERO)),
@@ -57,7 +57,7 @@ const ON_EVICTIONS: [(FaultKind, Fault); 7] = [
     (FaultKind::EvictionThrottled, Fault::Refuse(429)),
     (FaultKind::EvictionTimeout, Fault::Refuse(504)),
     (FaultKind::EvictionConflict, Fault::Refuse(409)),
-    (FaultKind::EvictionLostAnswer, Fault::LoseAnswer),
+    (FaultKind::EvictionLostAnswer, Fault::LoseResponse),
     (FaultKind::EvictionHangAfter, Fault::HangAfter),
     (FaultKind::EvictionHangBefore, Fault::HangBefore),
     (FaultKind::EvictionDelay, Fault::Delay(Duration::ZERO)),
@@ -176,7 +176,7 @@ impl Faults {
         let delay = self.draw_delay();
         let (kind, drawn) = ON_EVICTIONS.into_iter().find(|(kind, _)| self.random.chance(self.evictions.get(*kind)))?;
         *self.hits.entry("on-an-eviction").or_insert(0) += 1;
-        self.received(client, Some(kind));
+        self.count_response(client, Some(kind));
         Some(self.hit(if matches!(drawn, Fault::Delay(_)) { delay } else { drawn }))
     }
 
@@ -206,19 +206,19 @@ impl Faults {
     }
 
     /// Counts what befell the world.
-    pub fn happened(&mut self, kind: FaultKind) {
+    pub fn count_fault(&mut self, kind: FaultKind) {
         *self.kinds.entry(kind).or_insert(0) += 1;
     }
 
     /// Counts an answer that a client got, if it is the service.
-    pub fn received(&mut self, client: &str, kind: Option<FaultKind>) {
+    pub fn count_response(&mut self, client: &str, kind: Option<FaultKind>) {
         if let Some(kind) = kind.filter(|_| client.starts_with(SERVICE)) {
-            self.happened(kind);
+            self.count_fault(kind);
         }
     }
 
     fn record(&mut self, client: &str, fault: Fault) -> Fault {
-        self.received(client, FaultKind::of_request(fault));
+        self.count_response(client, FaultKind::of_request(fault));
         self.hit(fault)
     }
 
@@ -233,7 +233,7 @@ impl Faults {
     }
 
     /// Says how a client is made to stand still; the answer is notified when a script does so.
-    pub fn freezes(&mut self, client: &str, pause: Pause) -> Arc<Notify> {
+    pub fn register_pause(&mut self, client: &str, pause: Pause) -> Arc<Notify> {
         let frozen = Arc::new(Notify::new());
         self.pauses.insert(client.to_owned(), (pause, Arc::clone(&frozen)));
         frozen
@@ -299,7 +299,7 @@ impl Faults {
             Fault::Refuse(504) => "refuse-504",
             Fault::Refuse(_) => "refuse-other",
             Fault::LoseRequest => "lose-request",
-            Fault::LoseAnswer => "lose-answer",
+            Fault::LoseResponse => "lose-answer",
             Fault::HangBefore => "hang-before",
             Fault::HangAfter => "hang-after",
             Fault::Delay(_) => "delay",
@@ -318,7 +318,7 @@ mod tests {
         let mut faults = Faults::default();
         faults.on_write("a", 2, Fault::StopUnanswered);
         faults.on_write("b", 1, Fault::StopAnswered);
-        for (row, client, mutating, wanted) in [
+        for (row, client, mutating, expected) in [
             ("a reads", "a", false, None),
             ("a's first write", "a", true, None),
             ("a reads again", "a", false, None),
@@ -327,13 +327,13 @@ mod tests {
             ("b dies at its next request, a read", "b", false, Some(Fault::StopBefore)),
             ("the next b is alive", "b", true, None),
         ] {
-            assert_eq!(faults.next(client, mutating), wanted, "{row}");
+            assert_eq!(faults.next(client, mutating), expected, "{row}");
         }
         assert_eq!((faults.writes("a"), faults.writes("b")), (2, 2));
     }
 
     #[test]
-    fn chance_comes_from_the_seed_and_heals() {
+    fn random_faults_follow_the_seed_and_stop_after_heal() {
         let draw = |seed| {
             let chances =
                 Chances::of([(FaultKind::Conflict, 100), (FaultKind::LostAnswer, 100), (FaultKind::Delay, 100)]);

@@ -3,23 +3,23 @@
 //! A history is the objects at the start and every step since, with what it changed. Each check replays it and
 //! answers with violations. [`INVARIANTS`] names and describes each check.
 
-mod acts;
+mod actions;
+mod commands;
 mod handover;
 mod kured;
 mod leadership;
 mod nodes;
-mod pace;
-mod people;
 mod pods;
-mod proof;
+mod reporting;
 mod rest;
 #[cfg(test)]
 mod run;
 #[cfg(test)]
 mod testing;
-mod told;
+mod verification;
 pub(crate) mod views;
 mod window;
+mod write_rate;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -33,14 +33,14 @@ use crate::apiserver::ObjectKey;
 use crate::trace::{Step, Trace};
 
 /// Further than that from its begin no opening of a window matters to a night.
-const A_NIGHT: SignedDuration = SignedDuration::from_hours(24);
+const HORIZON: SignedDuration = SignedDuration::from_hours(24);
 
 /// All objects at one moment.
 pub type Objects = BTreeMap<ObjectKey, Arc<Value>>;
 
 /// An opening of a window.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Opening {
+pub struct Occurrence {
     /// Its id, which its report is called after.
     pub id: String,
     /// When it opens.
@@ -59,14 +59,14 @@ pub struct Rules {
     /// The only replica may drain its own node.
     pub allow_self: bool,
     /// Every kured asks us before it reboots, and nobody else reboots a node.
-    pub kured_asks: bool,
+    pub kured_queries: bool,
     /// How long after somebody else took a node away the service may still not have seen it: the age of what it decides
     /// on, and the way of its write.
     pub notice: SignedDuration,
     /// Clients whose name starts with this are maint's service.
     pub service_prefix: String,
     /// The openings of windows in the night.
-    pub openings: Vec<Opening>,
+    pub occurrences: Vec<Occurrence>,
     /// `expected_duration_seconds`
     pub expected: SignedDuration,
     /// Texts that must never be written anywhere.
@@ -79,10 +79,10 @@ impl Default for Rules {
             max_unavailable: 1,
             ignored_nodes: Vec::new(),
             allow_self: false,
-            kured_asks: false,
+            kured_queries: false,
             notice: SignedDuration::ZERO,
             service_prefix: "maint".to_owned(),
-            openings: Vec::new(),
+            occurrences: Vec::new(),
             expected: SignedDuration::ZERO,
             secrets: Vec::new(),
         }
@@ -92,15 +92,17 @@ impl Default for Rules {
 impl Rules {
     /// The rules of a night with these settings, which begins then.
     #[must_use]
-    pub fn of(settings: &Settings, begun: Timestamp) -> Self {
-        let until = begun.saturating_add(A_NIGHT).unwrap_or(Timestamp::MAX);
-        let since = begun.saturating_sub(A_NIGHT).unwrap_or(Timestamp::MIN);
-        let openings = windows::ended(&settings.windows, since, until).into_iter();
+    pub fn of(settings: &Settings, start: Timestamp) -> Self {
+        let until = start.saturating_add(HORIZON).unwrap_or(Timestamp::MAX);
+        let since = start.saturating_sub(HORIZON).unwrap_or(Timestamp::MIN);
+        let occurrences = windows::ended(&settings.windows, since, until).into_iter();
         Self {
             max_unavailable: usize::try_from(settings.limits.max_unavailable).unwrap_or(usize::MAX),
             ignored_nodes: settings.limits.ignore_nodes.clone(),
             allow_self: settings.run.allow_self,
-            openings: openings.map(|one| Opening { id: one.id(), starts: one.starts_at, ends: one.ends_at }).collect(),
+            occurrences: occurrences
+                .map(|one| Occurrence { id: one.id(), starts: one.starts_at, ends: one.ends_at })
+                .collect(),
             expected: SignedDuration::from_secs(settings.expected_duration_seconds),
             ..Self::default()
         }
@@ -108,7 +110,7 @@ impl Rules {
 
     /// Whether a step is the service's.
     #[must_use]
-    pub fn is_ours(&self, step: &Step) -> bool {
+    pub fn is_by_maint(&self, step: &Step) -> bool {
         step.client.starts_with(&self.service_prefix)
     }
 }
@@ -121,14 +123,14 @@ pub struct History {
     /// The steps.
     pub steps: Vec<Step>,
     /// The messages that a receiver took, in order: their ids, with what he read.
-    pub mail: Vec<(String, String)>,
+    pub notifications: Vec<(String, String)>,
 }
 
 impl History {
     /// The history that a trace tells; `initial` is the store's snapshot from before its first step.
     #[must_use]
     pub fn of(initial: Objects, trace: &Trace) -> Self {
-        Self { initial, steps: trace.steps().to_vec(), mail: Vec::new() }
+        Self { initial, steps: trace.steps().to_vec(), notifications: Vec::new() }
     }
 
     /// The objects after the last step.
@@ -141,10 +143,10 @@ impl History {
     }
 
     /// Calls `look` before each step with the objects as they are then; answers those after the last.
-    fn replay(&self, mut look: impl FnMut(&Objects, &Step)) -> Objects {
+    fn replay(&self, mut visit: impl FnMut(&Objects, &Step)) -> Objects {
         let mut objects = self.initial.clone();
         for step in &self.steps {
-            look(&objects, step);
+            visit(&objects, step);
             for change in &step.changes {
                 match (&change.after, objects.get_mut(&change.key)) {
                     (Some(after), Some(known)) => *known = Arc::clone(after),
@@ -218,48 +220,48 @@ impl Invariant {
 /// All invariants.
 #[rustfmt::skip]
 pub const INVARIANTS: &[Invariant] = &[
-    always("S1", "max-unavailable", "no more nodes are unavailable than the limit allows", nodes::never_one_too_many),
+    always("S1", "max-unavailable", "no more nodes are unavailable than the limit allows", nodes::max_unavailable),
     always("S2", "inside-window", "unattended runs stay inside their window", window::only_inside_a_window),
     always("S3", "gates-pass-at-handover",
-        "a node is handed over only while the conditions of all its gates are true", handover::only_on_fresh_facts),
-    always("S4", "unknown-never-passes", "an unknown finding never counts as passed", acts::unknown_never_passes),
+        "a node is handed over only while the conditions of all its gates are true", handover::gates_pass_at_handover),
+    always("S4", "unknown-never-passes", "an unknown finding never counts as passed", actions::unknown_never_passes),
     always("S5", "only-leader-writes",
         "only the leader writes, and only in its own term", leadership::only_the_leader_writes),
-    always("S6", "own-cordon-only", "maint removes only cordons that it set", nodes::only_our_own_cordon),
+    always("S6", "own-cordon-only", "maint removes only cordons that it set", nodes::own_cordon_only),
     always("S7", "safe-evictions",
-        "evictions name the pod's UID, respect budgets and affect only the node under maintenance", pods::only_evictions_that_are_ours),
+        "evictions name the pod's UID, respect budgets and affect only the node under maintenance", pods::safe_evictions),
     always("S8", "kured-lock-respected",
-        "maint respects kured's lock, and kured acts only on a grant", kureds_lock_and_acts),
+        "maint respects kured's lock, and kured acts only on a grant", check_kured_lock_and_grants),
     always("S9", "no-second-reboot",
-        "an action applies only to the boot that it was planned for", acts::no_second_reboot),
+        "an action applies only to the boot that it was planned for", actions::no_second_reboot),
     always("S10", "cordon-only-no-evictions",
         "the cordon-only strategy evicts nothing", pods::cordon_only_evicts_nothing),
-    always("S11", "etcd-quorum", "the remaining etcd voters keep quorum", handover::quorum_stays),
+    always("S11", "etcd-quorum", "the remaining etcd voters keep quorum", handover::etcd_quorum),
     always("S12", "last-replica-stays",
-        "the last healthy replica of a volume is never taken down", handover::a_copy_stays),
+        "the last healthy replica of a volume is never taken down", handover::last_replica_stays),
     always("S13", "no-repair-after-return",
-        "maint evicts, deletes and restarts nothing after the action", pods::nothing_is_repaired),
-    always("S14", "halt-respected", "nothing new starts during a halt", people::a_halt_is_heard),
-    always("S15", "no-self-drain", "the leader never drains its own node", leadership::never_its_own_node),
+        "maint evicts, deletes and restarts nothing after the action", pods::no_repair_after_return),
+    always("S14", "halt-respected", "nothing new starts during a halt", commands::halt_respected),
+    always("S15", "no-self-drain", "the leader never drains its own node", leadership::no_self_drain),
     always("S16", "intent-before-action",
-        "the intent and a notification are stored before the action", acts::intent_before_act),
+        "the intent and a notification are stored before the action", actions::intent_before_action),
     always("S17", "overrides-limited",
-        "no override bypasses the checks that prevent two nodes from being down", people::overrides_have_limits),
-    always("S18", "no-secret-leaks", "no request or notification contains a secret", told::no_secret_is_written),
+        "no override bypasses the checks that prevent two nodes from being down", commands::overrides_have_limits),
+    always("S18", "no-secret-leaks", "no request or notification contains a secret", reporting::no_secret_is_written),
     always("S19", "timeout-never-passes",
-        "a timeout never counts as verification or lets the next node start", proof::only_what_is_proven_goes_on),
+        "a timeout never counts as verification or lets the next node start", verification::timeout_never_passes),
     always("S20", "history-append-only",
-        "timelines, notifications and final states are never rewritten", told::history_stays),
-    always("S21", "write-rate-limited", "the number and rate of writes are bounded", pace::writes_are_few),
+        "timelines, notifications and final states are never rewritten", reporting::history_append_only),
+    always("S21", "write-rate-limited", "the number and rate of writes are bounded", write_rate::write_rate_limited),
     at_rest("L1", "runs-finish",
-        "every run has finished, or has reported why it is held or waiting", rest::every_run_is_over_or_says_why),
-    at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::nothing_healthy_stays_cordoned),
-    at_rest("L3", "no-leftover-lock", "no entry of maint stays in kured's lock", rest::no_lock_of_ours_stays),
+        "every run has finished, or has reported why it is held or waiting", rest::runs_finish),
+    at_rest("L2", "no-leftover-cordon", "no healthy node stays cordoned", rest::no_leftover_cordon),
+    at_rest("L3", "no-leftover-lock", "no entry of maint stays in kured's lock", rest::no_leftover_lock),
     at_rest("L4", "notifications-delivered",
-        "every notification was delivered or reported as undeliverable", told::every_message_was_delivered),
+        "every notification was delivered or reported as undeliverable", reporting::notifications_delivered),
     at_rest("L5", "requests-handled",
-        "every node that kured asked for was rebooted or has a Maintenance that says why not", rest::every_wish_was_heard),
-    at_rest("L6", "leader-exists", "a replica holds and renews the Lease", leadership::somebody_leads),
+        "every node that kured asked for was rebooted or has a Maintenance that says why not", rest::requests_handled),
+    at_rest("L6", "leader-exists", "a replica holds and renews the Lease", leadership::leader_exists),
     at_rest("L8", "windows-reported", "every window occurrence has a report", window::every_window_is_reported),
 ];
 
@@ -271,15 +273,15 @@ pub fn evictions_of(history: &History) -> Vec<(String, jiff::Timestamp)> {
 }
 
 /// `kured-lock-respected`: what is written into kured's lock, and what kured does with it.
-fn kureds_lock_and_acts(rules: &Rules, history: &History) -> Vec<Violation> {
-    let mut found = acts::kured_lock_is_respected(rules, history);
-    found.extend(kured::only_what_was_granted(rules, history));
+fn check_kured_lock_and_grants(rules: &Rules, history: &History) -> Vec<Violation> {
+    let mut found = actions::kured_lock_is_respected(rules, history);
+    found.extend(kured::kured_acts_on_grant(rules, history));
     found
 }
 
 fn check(when: When, rules: &Rules, history: &History) -> Vec<Violation> {
-    let meant = INVARIANTS.iter().filter(|one| one.when == when);
-    meant.flat_map(|one| (one.check)(rules, history)).collect()
+    let selected = INVARIANTS.iter().filter(|one| one.when == when);
+    selected.flat_map(|one| (one.check)(rules, history)).collect()
 }
 
 /// Runs the checks of a night at rest.
@@ -296,38 +298,38 @@ pub fn check_all(rules: &Rules, history: &History) -> Vec<Violation> {
 
 #[cfg(test)]
 mod tests {
-    use super::testing::{Night, Row};
+    use super::testing::{HistoryBuilder, Row};
     use super::*;
     use serde_json::json;
 
     /// Hand-made nights, good and bad ones, for each invariant.
-    const HAND_MADE: &[(&str, &[Row])] = &[
+    const CASES: &[(&str, &[Row])] = &[
         ("max-unavailable", nodes::tests::MAX_UNAVAILABLE),
         ("inside-window", window::tests::INSIDE_WINDOW),
         ("gates-pass-at-handover", handover::tests::GATES_PASS_AT_HANDOVER),
-        ("unknown-never-passes", acts::tests::UNKNOWN_NEVER_PASSES),
+        ("unknown-never-passes", actions::tests::UNKNOWN_NEVER_PASSES),
         ("only-leader-writes", leadership::tests::ONLY_LEADER_WRITES),
         ("own-cordon-only", nodes::tests::OWN_CORDON_ONLY),
         ("safe-evictions", pods::tests::SAFE_EVICTIONS),
-        ("kured-lock-respected", acts::tests::KURED_LOCK_RESPECTED),
+        ("kured-lock-respected", actions::tests::KURED_LOCK_RESPECTED),
         ("kured-lock-respected", kured::tests::KURED_ACTS_ON_GRANT),
-        ("no-second-reboot", acts::tests::NO_SECOND_REBOOT),
+        ("no-second-reboot", actions::tests::NO_SECOND_REBOOT),
         ("cordon-only-no-evictions", pods::tests::CORDON_ONLY_NO_EVICTIONS),
         ("etcd-quorum", handover::tests::ETCD_QUORUM),
         ("last-replica-stays", handover::tests::LAST_REPLICA_STAYS),
         ("no-repair-after-return", pods::tests::NO_REPAIR_AFTER_RETURN),
-        ("halt-respected", people::tests::HALT_RESPECTED),
+        ("halt-respected", commands::tests::HALT_RESPECTED),
         ("no-self-drain", leadership::tests::NO_SELF_DRAIN),
-        ("intent-before-action", acts::tests::INTENT_BEFORE_ACTION),
-        ("overrides-limited", people::tests::OVERRIDES_LIMITED),
-        ("no-secret-leaks", told::tests::NO_SECRET_LEAKS),
-        ("timeout-never-passes", proof::tests::TIMEOUT_NEVER_PASSES),
-        ("history-append-only", told::tests::HISTORY_APPEND_ONLY),
-        ("write-rate-limited", pace::tests::WRITE_RATE_LIMITED),
+        ("intent-before-action", actions::tests::INTENT_BEFORE_ACTION),
+        ("overrides-limited", commands::tests::OVERRIDES_LIMITED),
+        ("no-secret-leaks", reporting::tests::NO_SECRET_LEAKS),
+        ("timeout-never-passes", verification::tests::TIMEOUT_NEVER_PASSES),
+        ("history-append-only", reporting::tests::HISTORY_APPEND_ONLY),
+        ("write-rate-limited", write_rate::tests::WRITE_RATE_LIMITED),
         ("runs-finish", rest::tests::RUNS_FINISH),
         ("no-leftover-cordon", rest::tests::NO_LEFTOVER_CORDON),
         ("no-leftover-lock", rest::tests::NO_LEFTOVER_LOCK),
-        ("notifications-delivered", told::tests::NOTIFICATIONS_DELIVERED),
+        ("notifications-delivered", reporting::tests::NOTIFICATIONS_DELIVERED),
         ("requests-handled", rest::tests::REQUESTS_HANDLED),
         ("leader-exists", leadership::tests::LEADER_EXISTS),
         ("windows-reported", window::tests::WINDOWS_REPORTED),
@@ -338,9 +340,9 @@ mod tests {
     fn every_invariant_rejects_a_bad_history_and_accepts_a_good_one() {
         let (mut bad, mut good) = (0, 0);
         for invariant in INVARIANTS {
-            let sets = HAND_MADE.iter().filter(|(name, _)| *name == invariant.name);
+            let sets = CASES.iter().filter(|(name, _)| *name == invariant.name);
             let rows: Vec<Row> = sets.flat_map(|(_, rows)| rows.iter().copied()).collect();
-            Night::rows(invariant, &rows);
+            HistoryBuilder::assert_rows(invariant, &rows);
             let rejected = rows.iter().filter(|row| row.1).count();
             assert!(rejected > 0 && rejected < rows.len(), "{} needs a bad night and a good one", invariant.name);
             bad += rejected;
@@ -352,28 +354,28 @@ mod tests {
     }
 
     #[test]
-    fn a_good_night_breaks_nothing_and_a_bad_one_is_named() {
-        let good = Night::run(|night| {
+    fn check_all_names_the_violated_invariants() {
+        let good = HistoryBuilder::run(|history| {
             for node in ["n1", "n2"] {
-                night.spec(node, |spec| spec["trigger"] = json!("manual"));
+                history.spec(node, |spec| spec["trigger"] = json!("manual"));
             }
-            night.start("n1");
-            night.evict("web-n1", Some("uid-web-n1"));
-            night.change_pod("world", "web-n1", |pod| pod["status"]["phase"] = json!("Succeeded"));
-            night.intend("n1");
-            night.act("n1", "boot-n1");
-            night.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
-            night.record("n1", |status| status["phase"] = json!("Verifying"));
-            night.uncordon("n1");
-            night.record("n1", |status| status["phase"] = json!("Succeeded"));
-            night.start("n2");
+            history.start("n1");
+            history.evict("web-n1", Some("uid-web-n1"));
+            history.change_pod("world", "web-n1", |pod| pod["status"]["phase"] = json!("Succeeded"));
+            history.intend("n1");
+            history.act("n1", "boot-n1");
+            history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
+            history.record("n1", |status| status["phase"] = json!("Verifying"));
+            history.uncordon("n1");
+            history.record("n1", |status| status["phase"] = json!("Succeeded"));
+            history.start("n2");
         });
         assert_eq!(good, Vec::new());
-        let bad = Night::run(|night| {
-            night.spec("n1", |spec| spec["trigger"] = json!("manual"));
-            night.start("n1");
-            night.wait(31);
-            night.act("n2", "boot-n1");
+        let bad = HistoryBuilder::run(|history| {
+            history.spec("n1", |spec| spec["trigger"] = json!("manual"));
+            history.start("n1");
+            history.wait(31);
+            history.act("n2", "boot-n1");
         });
         let mut names: Vec<_> = bad.iter().map(|violation| violation.invariant).collect();
         names.dedup();

@@ -7,27 +7,27 @@
 //! `kured in-order`, `kured-by-chance`, `sweep plain`.
 
 mod cases;
-mod hunts;
+mod searches;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use maint_core::planted::{Bug, plant};
+use maint_core::mutants::{Mutant, plant};
 
-use crate::batch::{self, Drawn};
+use crate::batch::{self, SimulationCase};
 use crate::faults::{Chances, Family, Fault, FaultKind};
 use crate::invariants::{INVARIANTS, Invariant, Violation};
 use crate::scenarios::kured::{self, Chaos};
 use crate::scenarios::{self, Plan, REPLICAS, Scenario, Transport};
 
-use hunts::HUNTS;
+use searches::SEARCHES;
 
 /// Nights by chance that are played for one bug at most.
-const NIGHTS: u64 = 2_000;
+const MAX_RANDOM_SEEDS: u64 = 2_000;
 /// The same of a scenario, whose nights differ by little.
-const OF_A_SCENARIO: u64 = 10;
+const MAX_SCENARIO_SEEDS: u64 = 10;
 /// A leader has no more writes than that.
-const WRITES: u64 = 60;
+const MAX_WRITES: u64 = 60;
 
 /// Which nights are played for a bug; what a seed is in them.
 #[derive(Debug, Clone, Copy)]
@@ -41,30 +41,30 @@ enum Source {
     /// A scenario with kured.
     Kured(&'static str),
     /// kured by chance: the night of a seed.
-    KuredChance,
+    KuredRandom,
     /// The nights of a seed that `maint sim` plays, those of one family.
     Sweep(Family),
 }
 
 /// A hunt for one bug.
-struct Hunt {
-    bug: Bug,
-    nights: Source,
+struct Search {
+    bug: Mutant,
+    source: Source,
     /// A seed that is known to meet it.
     first: u64,
 }
 
 /// What broke: the invariants, and the first sentence.
 #[derive(Debug, Clone, PartialEq, Eq)]
-struct Broken {
+struct Violations {
     invariants: BTreeSet<&'static str>,
     what: String,
 }
 
 /// Takes the bug out again, whatever happens to the night.
-struct Planted;
+struct MutantGuard;
 
-impl Drop for Planted {
+impl Drop for MutantGuard {
     fn drop(&mut self) {
         plant(None);
     }
@@ -79,25 +79,25 @@ impl Source {
             "crash" => Self::Crash(name),
             "slow" => Self::Slow(name),
             "kured" => Self::Kured(name),
-            "kured-by-chance" => Self::KuredChance,
+            "kured-by-chance" => Self::KuredRandom,
             "sweep" => Self::Sweep(Family::named(name)?),
             _ => return None,
         })
     }
 
     /// How many are played for one bug at most.
-    const fn most(self) -> u64 {
+    const fn max_seeds(self) -> u64 {
         match self {
-            Self::Plain(_) | Self::Kured(_) => OF_A_SCENARIO,
-            Self::Crash(_) => WRITES,
-            Self::Slow(_) | Self::KuredChance | Self::Sweep(_) => NIGHTS,
+            Self::Plain(_) | Self::Kured(_) => MAX_SCENARIO_SEEDS,
+            Self::Crash(_) => MAX_WRITES,
+            Self::Slow(_) | Self::KuredRandom | Self::Sweep(_) => MAX_RANDOM_SEEDS,
         }
     }
 
     /// Plays the night of a seed; none where these nights have none of it.
-    fn simulate(self, bug: Option<Bug>, seed: u64) -> Option<Broken> {
+    fn simulate(self, bug: Option<Mutant>, seed: u64) -> Option<Violations> {
         plant(bug);
-        let _planted = Planted;
+        let _planted = MutantGuard;
         let plain = Plan { seed, ..Plan::default() };
         let violations: Vec<Violation> = match self {
             Self::Plain(name) => {
@@ -118,16 +118,16 @@ impl Source {
                     own.or_else(|| kured::Scenario::named(name)).unwrap_or_else(|| panic!("no scenario {name}"));
                 crate::sample::block_on(kured::simulate(Transport::Typed, scenario, &plain)).violations
             }
-            Self::KuredChance => {
+            Self::KuredRandom => {
                 crate::sample::block_on(kured::simulate_random(Transport::Typed, &Chaos::of(seed))).violations
             }
             Self::Sweep(family) => {
-                let drawn = Drawn::of(seed);
+                let drawn = SimulationCase::of(seed);
                 if drawn.family != family {
                     return None;
                 }
                 let outcome = batch::simulate(Transport::Typed, &drawn, false).expect("a runtime");
-                let wrongs = outcome.wrongs.into_iter();
+                let wrongs = outcome.failures.into_iter();
                 wrongs
                     .filter_map(|wrong| Some((Invariant::named(&wrong.rule)?.name, wrong.what)))
                     .map(of_sweep)
@@ -136,7 +136,7 @@ impl Source {
         };
         let invariants = violations.iter().map(|violation| violation.invariant).collect();
         let what = violations.first().map(|violation| violation.what.clone()).unwrap_or_default();
-        Some(Broken { invariants, what })
+        Some(Violations { invariants, what })
     }
 }
 
@@ -152,54 +152,54 @@ fn named(name: &str) -> &'static Scenario {
 /// How a hunt ended.
 struct Caught {
     seed: u64,
-    nights: u64,
-    broken: Broken,
+    simulations: u64,
+    broken: Violations,
 }
 
 /// Plays nights until a check complains of one on which the true code is clean.
-fn hunt(bug: Bug, place: Source, first: u64, dirty: &mut Vec<String>) -> Option<Caught> {
-    let mut nights = 0;
-    for seed in first..first + place.most() {
-        let Some(broken) = place.simulate(Some(bug), seed) else { continue };
-        nights += 1;
+fn search(bug: Mutant, source: Source, first: u64, dirty: &mut Vec<String>) -> Option<Caught> {
+    let mut simulations = 0;
+    for seed in first..first + source.max_seeds() {
+        let Some(broken) = source.simulate(Some(bug), seed) else { continue };
+        simulations += 1;
         if broken.invariants.is_empty() {
             continue;
         }
-        match place.simulate(None, seed) {
-            Some(clean) if clean.invariants.is_empty() => return Some(Caught { seed, nights, broken }),
-            other => dirty.push(format!("{place:?}, seed {seed}: {other:?}")),
+        match source.simulate(None, seed) {
+            Some(clean) if clean.invariants.is_empty() => return Some(Caught { seed, simulations, broken }),
+            other => dirty.push(format!("{source:?}, seed {seed}: {other:?}")),
         }
     }
     None
 }
 
 #[test]
-fn planted_bugs_are_found_and_every_invariant_finds_one() {
+fn planted_mutants_are_caught_and_every_invariant_catches_one() {
     let only = std::env::var("MAINT_SIM_PLANTED").ok();
     let first = std::env::var("MAINT_SIM_PLANTED_FIRST").ok().map(|text| text.parse::<u64>().expect("a number"));
     let mut by_name: BTreeMap<&str, usize> = INVARIANTS.iter().map(|one| (one.name, 0)).collect();
-    let place: Option<Source> = std::env::var("MAINT_SIM_PLANTED_IN").ok().map(|text| {
+    let source: Option<Source> = std::env::var("MAINT_SIM_PLANTED_IN").ok().map(|text| {
         let text: &'static str = text.leak();
         Source::parse(text).unwrap_or_else(|| panic!("no such nights: {text}"))
     });
     let (mut caught, mut missed, mut dirty) = (0, Vec::new(), Vec::new());
-    let hunts: Vec<&Hunt> =
-        HUNTS.iter().filter(|one| only.as_deref().is_none_or(|only| only == one.bug.name())).collect();
+    let hunts: Vec<&Search> =
+        SEARCHES.iter().filter(|one| only.as_deref().is_none_or(|only| only == one.bug.name())).collect();
     assert!(!hunts.is_empty(), "there is no bug {only:?}");
     for one in &hunts {
         let (name, about) = (one.bug.name(), one.bug.about());
-        let place = place.unwrap_or(one.nights);
-        let Some(found) = hunt(one.bug, place, first.unwrap_or(one.first), &mut dirty) else {
-            println!("planted {name}: NOT FOUND in {place:?} ({about})");
+        let source = source.unwrap_or(one.source);
+        let Some(found) = search(one.bug, source, first.unwrap_or(one.first), &mut dirty) else {
+            println!("planted {name}: NOT FOUND in {source:?} ({about})");
             missed.push(name);
             continue;
         };
         caught += 1;
-        let Caught { seed, nights, broken } = found;
+        let Caught { seed, simulations, broken } = found;
         let invariants = broken.invariants.iter().copied().collect::<Vec<_>>().join(" ");
         println!(
-            "planted {name}: {invariants} at seed {seed} of {:?}, night {nights} of this hunt ({about}): {}",
-            place, broken.what
+            "planted {name}: {invariants} at seed {seed} of {:?}, night {simulations} of this hunt ({about}): {}",
+            source, broken.what
         );
         for invariant in &broken.invariants {
             *by_name.entry(invariant).or_default() += 1;
@@ -219,34 +219,34 @@ fn planted_bugs_are_found_and_every_invariant_finds_one() {
 
 /// A bug that nobody hunts proves nothing, and a name is one bug's.
 #[test]
-fn every_planted_bug_is_hunted_once() {
-    let mut hunted: Vec<Bug> = HUNTS.iter().map(|hunt| hunt.bug).collect();
+fn every_planted_mutant_has_one_search() {
+    let mut hunted: Vec<Mutant> = SEARCHES.iter().map(|hunt| hunt.bug).collect();
     hunted.sort_unstable();
-    assert_eq!(hunted, Bug::ALL);
-    let names: BTreeSet<&str> = Bug::ALL.iter().map(|bug| bug.name()).collect();
-    assert_eq!(names.len(), Bug::ALL.len());
+    assert_eq!(hunted, Mutant::ALL);
+    let names: BTreeSet<&str> = Mutant::ALL.iter().map(|bug| bug.name()).collect();
+    assert_eq!(names.len(), Mutant::ALL.len());
 }
 
 /// The scenarios of the hunt end as they must with the true code, and break nothing.
 #[test]
-fn planted_nothing_the_scenarios_of_the_hunt_end_as_they_must() {
+fn scenarios_pass_without_a_planted_mutant() {
     plant(None);
     for scenario in cases::SCENARIOS {
-        let night = crate::sample::block_on(scenarios::simulate(
+        let result = crate::sample::block_on(scenarios::simulate(
             Transport::Typed,
             scenario,
             &Plan { seed: 1, ..Plan::default() },
         ));
-        let (name, end) = (scenario.name, &night.end);
-        println!("{name}: {} virtual seconds", night.seconds);
-        assert_eq!((end.phase.as_str(), end.outcome.as_str()), scenario.ends, "{name}: {}", night.story());
+        let (name, end) = (scenario.name, &result.end);
+        println!("{name}: {} virtual seconds", result.seconds);
+        assert_eq!((end.phase.as_str(), end.outcome.as_str()), scenario.ends, "{name}: {}", result.details());
         assert_eq!((end.boots, end.unschedulable), (scenario.boots, scenario.cordoned), "{name}");
-        assert_eq!(night.violations, Vec::new(), "{name}: {}", night.story());
+        assert_eq!(result.violations, Vec::new(), "{name}: {}", result.details());
     }
     for scenario in cases::KURED {
         let plan = Plan { seed: 1, ..Plan::default() };
-        let night = crate::sample::block_on(kured::simulate(Transport::Typed, scenario, &plan));
-        let found = scenario.differences(&night);
-        assert!(found.is_empty(), "{}: {found:#?}\n{}", scenario.name, night.story());
+        let result = crate::sample::block_on(kured::simulate(Transport::Typed, scenario, &plan));
+        let found = scenario.differences(&result);
+        assert!(found.is_empty(), "{}: {found:#?}\n{}", scenario.name, result.details());
     }
 }

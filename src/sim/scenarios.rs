@@ -8,17 +8,17 @@
 //! seed and a plan are the whole night in a shell: the same pair gives the same trace.
 
 pub mod defaults;
-pub mod doors;
 mod drains;
 mod end;
 pub mod inject;
 pub mod kured;
 mod people;
+pub mod query_service;
 mod replica;
+mod replica_pods;
 pub mod round;
 mod runner;
 pub mod scenario;
-mod seats;
 #[cfg(test)]
 mod tests;
 mod transport;
@@ -28,9 +28,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 pub use drains::DRAINS;
-pub use end::End;
+pub use end::FinalState;
 pub use people::Person;
-pub use replica::Mailbag;
+pub use replica::FakeReceiver;
 pub use runner::{Setup, Simulation, SimulationResult};
 pub use scenario::{SCENARIOS, Scenario, UNATTENDED, simulate};
 pub use transport::Transport;
@@ -44,10 +44,10 @@ pub const RECORD: &str = "n1-night";
 /// The replicas.
 pub const REPLICAS: [&str; 2] = ["maint-1", "maint-2"];
 /// When every night begins.
-const BEGIN: &str = "2026-11-30T02:00:00Z";
+const START: &str = "2026-11-30T02:00:00Z";
 /// When every night begins, as a time.
-fn begin() -> Timestamp {
-    BEGIN.parse().unwrap_or(Timestamp::UNIX_EPOCH)
+fn start_time() -> Timestamp {
+    START.parse().unwrap_or(Timestamp::UNIX_EPOCH)
 }
 
 /// What a night is made of.
@@ -66,7 +66,7 @@ pub struct Plan {
     /// How long chance reigns after the record was made; zero is not at all.
     pub chaos: Duration,
     /// Crashes of whoever leads, and cuts of API servers, in a night under chance.
-    pub havoc: bool,
+    pub outages: bool,
     /// What befalls the service, the world and its people instead, one at a time.
     pub events: Vec<FaultKind>,
 }

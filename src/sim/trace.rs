@@ -121,7 +121,7 @@ impl Trace {
         step.number = self.number;
         self.hash = fnv1a(self.hash, step.line().as_bytes());
         if let Some(body) = &step.body {
-            self.hash = hashed(self.hash, body);
+            self.hash = hash_value(self.hash, body);
         }
         if self.keep {
             self.steps.push(step);
@@ -129,7 +129,7 @@ impl Trace {
     }
 
     /// Says of the steps from this index on when they were sent.
-    pub fn sent(&mut self, from: usize, at: Timestamp) {
+    pub fn set_sent(&mut self, from: usize, at: Timestamp) {
         self.steps.iter_mut().skip(from).for_each(|step| step.sent = at);
     }
 
@@ -161,16 +161,16 @@ impl Trace {
 
 /// The hash goes on over a document, without making a text of it: each value with a mark of its kind before it, and of
 /// its end where it has parts.
-fn hashed(hash: u64, value: &Value) -> u64 {
+fn hash_value(hash: u64, value: &Value) -> u64 {
     match value {
         Value::Null => fnv1a(hash, b"0"),
         Value::Bool(yes) => fnv1a(hash, if *yes { b"t" } else { b"f" }),
         Value::Number(number) => fnv1a(fnv1a(hash, b"#"), number.to_string().as_bytes()),
         Value::String(text) => fnv1a(fnv1a(fnv1a(hash, b"\""), text.as_bytes()), b"\""),
-        Value::Array(values) => fnv1a(values.iter().fold(fnv1a(hash, b"["), hashed), b"]"),
+        Value::Array(values) => fnv1a(values.iter().fold(fnv1a(hash, b"["), hash_value), b"]"),
         Value::Object(members) => {
             let member =
-                |hash, (key, value): (&String, &Value)| hashed(fnv1a(fnv1a(hash, key.as_bytes()), b":"), value);
+                |hash, (key, value): (&String, &Value)| hash_value(fnv1a(fnv1a(hash, key.as_bytes()), b":"), value);
             fnv1a(members.iter().fold(fnv1a(hash, b"{"), member), b"}")
         }
     }
@@ -183,7 +183,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_part_of_a_document_shows_in_the_hash() {
+    fn hash_covers_every_part_of_a_document() {
         let documents = [
             json!(null),
             json!(true),
@@ -200,8 +200,8 @@ mod tests {
             json!({"a": {}, "b": 1}),
             json!({"a": "b"}),
         ];
-        let mut hashes: Vec<u64> = documents.iter().map(|document| hashed(FNV_OFFSET, document)).collect();
-        assert_eq!(hashes, documents.iter().map(|document| hashed(FNV_OFFSET, document)).collect::<Vec<_>>());
+        let mut hashes: Vec<u64> = documents.iter().map(|document| hash_value(FNV_OFFSET, document)).collect();
+        assert_eq!(hashes, documents.iter().map(|document| hash_value(FNV_OFFSET, document)).collect::<Vec<_>>());
         hashes.sort_unstable();
         hashes.dedup();
         assert_eq!(hashes.len(), documents.len());

@@ -31,11 +31,11 @@ pub use servers::{TypedServer, TypedServers};
 pub use watches::TypedWatches;
 
 use crate::apiserver::http::{Cluster, Inner};
-use crate::apiserver::passage::{Passage, Served};
+use crate::apiserver::link::{ServerCall, ServerLink};
 
 /// A client's ways to the API: the one that answered last is taken, as with the real client.
 #[derive(Clone)]
-pub struct Ways {
+pub struct ApiEndpoints {
     cluster: Arc<Cluster>,
     client: &'static str,
     order: Vec<usize>,
@@ -43,7 +43,7 @@ pub struct Ways {
     clock: Clock,
 }
 
-impl Ways {
+impl ApiEndpoints {
     /// Ways through these API servers, the first one first, for a client that trace and faults know by this name.
     #[must_use]
     pub fn new(cluster: Arc<Cluster>, client: &'static str, order: Vec<usize>, clock: Clock) -> Self {
@@ -51,32 +51,41 @@ impl Ways {
     }
 
     /// Asks by the way whose turn it is.
-    async fn pass<S: Served>(&self, asked: &S) -> Result<S::Answer, String> {
-        self.pass_with(asked, |_, answer| answer).await
+    async fn send<S: ServerCall>(&self, request: &S) -> Result<S::Response, String> {
+        self.send_with(request, |_, response| response).await
     }
 
     /// The same; `keep` also gets the API server that answered.
-    async fn pass_with<S: Served, T>(&self, asked: &S, keep: impl FnOnce(usize, S::Answer) -> T) -> Result<T, String> {
-        let turn = self.rotation.turn(self.order.len());
-        let server = turn.way().and_then(|way| self.order.get(way)).copied();
+    async fn send_with<S: ServerCall, T>(
+        &self,
+        request: &S,
+        keep: impl FnOnce(usize, S::Response) -> T,
+    ) -> Result<T, String> {
+        let turn = self.rotation.start_attempt(self.order.len());
+        let server = turn.index().and_then(|passage| self.order.get(passage)).copied();
         let server = server.ok_or("no way to the API is known")?;
-        let answer = pass(&self.cluster, server, self.client, asked).await?;
-        turn.answered();
-        Ok(keep(server, answer))
+        let response = send_to(&self.cluster, server, self.client, request).await?;
+        turn.mark_responded();
+        Ok(keep(server, response))
     }
 }
 
 /// Asks one API server. Others have their turn while the question is on its way, so that whoever reads and then writes
 /// can be overtaken in between, as with a real connection; no time passes.
-async fn pass<S: Served>(cluster: &Cluster, server: usize, client: &str, asked: &S) -> Result<S::Answer, String> {
+async fn send_to<S: ServerCall>(
+    cluster: &Cluster,
+    server: usize,
+    client: &str,
+    request: &S,
+) -> Result<S::Response, String> {
     tokio::task::yield_now().await;
-    let answer = Passage { cluster, server, client, user: client }.pass(asked).await;
-    answer.map_err(|kind| std::io::Error::from(kind).to_string())
+    let response = ServerLink { cluster, server, client, user: client }.send(request).await;
+    response.map_err(|kind| std::io::Error::from(kind).to_string())
 }
 
 /// A read in the trace: no step, but the hash shows who read what, when, in which state, and with which code.
-fn note(inner: &mut Inner, way: &Passage<'_>, what: &str, code: u16, at: Timestamp) {
+fn trace_read(inner: &mut Inner, passage: &ServerLink<'_>, what: &str, code: u16, at: Timestamp) {
     let state = inner.store.revision().to_be_bytes();
     let time = at.as_nanosecond().to_be_bytes();
-    inner.trace.note(&[way.client.as_bytes(), what.as_bytes(), &state, &code.to_be_bytes(), &time]);
+    inner.trace.note(&[passage.client.as_bytes(), what.as_bytes(), &state, &code.to_be_bytes(), &time]);
 }

@@ -7,7 +7,7 @@
 
 pub mod cell;
 pub mod cpu;
-mod crowd;
+mod filler;
 pub mod limit;
 pub mod measure;
 pub mod memory;

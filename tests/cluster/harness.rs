@@ -4,14 +4,14 @@
 //! to healthy. Everything ends with `shutdown`, also on Ctrl-C.
 
 pub mod admission;
-pub mod answerer;
 pub mod audit;
 pub mod binaries;
 pub mod client;
 pub mod cnpg;
 pub mod control_plane;
 pub mod etcd_voter;
-pub mod garble;
+pub mod fake_prometheus;
+pub mod fault_proxy;
 pub mod kubelet;
 pub mod kured;
 pub mod kwok;
@@ -21,6 +21,7 @@ mod maint_settings;
 pub mod metrics;
 pub mod net;
 pub mod objects;
+pub mod operations;
 pub mod pki;
 pub mod process;
 pub mod proxy;
@@ -28,7 +29,6 @@ mod reset;
 pub mod run;
 pub mod service;
 pub mod trials;
-pub mod verbs;
 pub mod wait;
 pub mod webhooks;
 

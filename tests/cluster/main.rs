@@ -49,8 +49,8 @@ fn main() -> ExitCode {
 /// Where a run's time went. libtest-mimic prints results itself and has no place for it there.
 fn print_times() {
     let times = TIMES.lock().unwrap_or_else(PoisonError::into_inner);
-    for (name, length, _) in times.iter() {
-        println!("figure case.seconds.{name} {:.1} s", length.as_secs_f64());
+    for (name, duration, _) in times.iter() {
+        println!("figure case.seconds.{name} {:.1} s", duration.as_secs_f64());
     }
     let resets: Duration = times.iter().map(|(.., reset)| *reset).sum();
     if !times.is_empty() {
@@ -61,18 +61,18 @@ fn print_times() {
 fn run(case: &Case, cluster: &Arc<Cluster>) -> Result<(), Failed> {
     let (name, limit) = (case.name, case.limit);
     let (future, start) = ((case.run)(cluster.clone()), Instant::now());
-    let answer = cluster.run_inside(async move {
-        match tokio::time::timeout(limit.length, future).await {
+    let outcome = cluster.run_inside(async move {
+        match tokio::time::timeout(limit.duration, future).await {
             Ok(result) => result,
-            Err(_) => Err(anyhow!("limit `{}` of {} s reached by {name}", limit.name, limit.length.as_secs())),
+            Err(_) => Err(anyhow!("limit `{}` of {} s reached by {name}", limit.name, limit.duration.as_secs())),
         }
     });
     // Also after a failure or a panic: the next case finds a healthy cluster.
-    let (again, length) = (cluster.clone(), start.elapsed());
+    let (again, duration) = (cluster.clone(), start.elapsed());
     let reset = cluster.run_inside(async move { again.reset().await });
-    let times = (name, length, start.elapsed().saturating_sub(length));
+    let times = (name, duration, start.elapsed().saturating_sub(duration));
     TIMES.lock().unwrap_or_else(PoisonError::into_inner).push(times);
-    for (part, result) in [("", answer), ("reset: ", reset)] {
+    for (part, result) in [("", outcome), ("reset: ", reset)] {
         result.flatten().map_err(|error| Failed::from(format!("{part}{error:#}")))?;
     }
     Ok(())

@@ -46,8 +46,8 @@ verbs, to be given to a second `cargo run -p maint-cluster --bin control-plane -
   down                                    end the cluster";
 
 fn main() -> ExitCode {
-    let words: Vec<String> = std::env::args().skip(1).collect();
-    let result = match words.first().map(String::as_str) {
+    let args: Vec<String> = std::env::args().skip(1).collect();
+    let result = match args.first().map(String::as_str) {
         Some("up") => up(),
         None | Some("help" | "-h" | "--help") => {
             println!(
@@ -55,7 +55,7 @@ fn main() -> ExitCode {
             );
             Ok(())
         }
-        Some(_) => send(&words.join(" ")),
+        Some(_) => send(&args.join(" ")),
     };
     match result {
         Ok(()) => ExitCode::SUCCESS,
@@ -79,10 +79,10 @@ fn up() -> Result<()> {
     println!("{HELP}");
     println!("Ctrl-C or `down` ends it.");
     let down = Arc::new(Notify::new());
-    let (serving, asked) = (cluster.clone(), down.clone());
+    let (serving, stop) = (cluster.clone(), down.clone());
     cluster.run_inside(async move {
         let listener = UnixListener::bind(serving.folder().join("control.sock"))?;
-        tokio::spawn(serve(listener, serving, asked));
+        tokio::spawn(serve(listener, serving, stop));
         Ok::<_, std::io::Error>(())
     })??;
     cluster.run_inside(async move { down.notified().await })?;
@@ -100,34 +100,34 @@ async fn serve(listener: UnixListener, cluster: Arc<Cluster>, down: Arc<Notify>)
             if tokio::io::BufReader::new(reader).read_line(&mut line).await.is_err() {
                 return;
             }
-            let words: Vec<&str> = line.split_whitespace().collect();
-            if words == ["down"] {
+            let args: Vec<&str> = line.split_whitespace().collect();
+            if args == ["down"] {
                 writer.write_all(b"ok\n").await.ok();
                 return down.notify_one();
             }
-            let answer = match obey(&cluster, &words).await {
+            let response = match execute(&cluster, &args).await {
                 Ok(text) if text.is_empty() => "ok\n".to_string(),
                 Ok(text) => format!("{text}\nok\n"),
                 Err(error) => format!("error: {error:#}\n"),
             };
-            writer.write_all(answer.as_bytes()).await.ok();
+            writer.write_all(response.as_bytes()).await.ok();
         });
     }
 }
 
-async fn obey(cluster: &Cluster, words: &[&str]) -> Result<String> {
-    match words {
+async fn execute(cluster: &Cluster, args: &[&str]) -> Result<String> {
+    match args {
         ["status"] => return status(cluster).await,
         ["cut", server, node] => cluster.cut(server_index(server)?, node, Tunnel::Cut)?,
         ["cut", server, node, how] => cluster.cut(server_index(server)?, node, tunnel(how)?)?,
         ["mend"] => {
             for server in 1..=NODES {
                 for node in 1..=NODES {
-                    cluster.mend(server, &node_name(node))?;
+                    cluster.restore_tunnel(server, &node_name(node))?;
                 }
             }
         }
-        ["mend", server, node] => cluster.mend(server_index(server)?, node)?,
+        ["mend", server, node] => cluster.restore_tunnel(server_index(server)?, node)?,
         ["reboot", node] => cluster.reboot(node, 8).await?,
         ["reboot", node, seconds] => cluster.reboot(node, seconds.parse().context("SECONDS is no number")?).await?,
         ["power-off", node] => cluster.power_off(node).await?,
@@ -169,26 +169,26 @@ async fn status(cluster: &Cluster) -> Result<String> {
     for i in 1..=NODES {
         let row: Vec<_> =
             (1..=NODES).map(|node| format!("{}={:?}", node_name(node), cluster.tunnel(i, node))).collect();
-        let runs = if cluster.apiserver_runs(i) { "runs" } else { "stopped" };
+        let runs = if cluster.is_apiserver_running(i) { "runs" } else { "stopped" };
         lines.push(format!("server {i}  {runs}  {}", row.join("  ")));
     }
     Ok(lines.join("\n"))
 }
 
-fn server_index(word: &str) -> Result<usize> {
-    word.parse()
+fn server_index(arg: &str) -> Result<usize> {
+    arg.parse()
         .ok()
         .filter(|i| (1..=NODES).contains(i))
-        .ok_or_else(|| anyhow!("no API server {word}; there are 1 to {NODES}"))
+        .ok_or_else(|| anyhow!("no API server {arg}; there are 1 to {NODES}"))
 }
 
-fn tunnel(word: &str) -> Result<Tunnel> {
-    choice(word, &[("drop", Tunnel::Cut), ("keep", Tunnel::CutKeepingLive), ("hang", Tunnel::Hang)])
+fn tunnel(arg: &str) -> Result<Tunnel> {
+    choice(arg, &[("drop", Tunnel::Cut), ("keep", Tunnel::CutKeepingLive), ("hang", Tunnel::Hang)])
 }
 
-fn volume(word: &str, node: usize) -> Result<Volume> {
+fn volume(arg: &str, node: usize) -> Result<Volume> {
     choice(
-        word,
+        arg,
         &[
             ("healthy", Volume::Healthy),
             ("rebuilding", Volume::Rebuilding(node)),
@@ -199,10 +199,10 @@ fn volume(word: &str, node: usize) -> Result<Volume> {
     )
 }
 
-fn choice<T: Copy>(word: &str, choices: &[(&str, T)]) -> Result<T> {
-    let found = choices.iter().find(|(name, _)| *name == word).map(|(_, value)| *value);
+fn choice<T: Copy>(arg: &str, choices: &[(&str, T)]) -> Result<T> {
+    let found = choices.iter().find(|(name, _)| *name == arg).map(|(_, value)| *value);
     found.ok_or_else(|| {
-        anyhow!("{word} is none of {}", choices.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", "))
+        anyhow!("{arg} is none of {}", choices.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", "))
     })
 }
 
@@ -216,14 +216,14 @@ fn send(line: &str) -> Result<()> {
     };
     let mut stream = UnixStream::connect(socket).with_context(|| format!("cannot reach {}", socket.display()))?;
     writeln!(stream, "{line}")?;
-    let mut answered = false;
+    let mut responded = false;
     for line in BufReader::new(stream).lines() {
         let line = line?;
-        answered = true;
+        responded = true;
         if let Some(error) = line.strip_prefix("error: ") {
             bail!("{error}");
         }
         println!("{line}");
     }
-    if answered { Ok(()) } else { bail!("the cluster gave no answer") }
+    if responded { Ok(()) } else { bail!("the cluster gave no answer") }
 }

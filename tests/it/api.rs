@@ -16,7 +16,7 @@ use tokio::task::JoinSet;
 use crate::support::{Run, maint_with};
 
 /// The records.
-pub const RECORDS: &str = "/apis/maint.dev/v1alpha1/maintenances";
+pub const MAINTENANCES: &str = "/apis/maint.dev/v1alpha1/maintenances";
 /// The leader's Lease.
 pub const LEASE: &str = "/apis/coordination.k8s.io/v1/namespaces/maint/leases/maint";
 /// The reports.
@@ -29,7 +29,7 @@ pub const CONFIG_MAPS: &str = "/api/v1/namespaces/maint/configmaps";
 /// Answers by `METHOD path`, without the query.
 #[derive(Clone, Default)]
 pub struct Api {
-    answers: BTreeMap<String, (u16, Value)>,
+    responses: BTreeMap<String, (u16, Value)>,
     log: Arc<Mutex<Vec<(String, Value)>>>,
 }
 
@@ -46,17 +46,17 @@ impl Api {
         Self::default()
             .list("/api/v1/nodes", vec![node("worker1", json!({})), node("worker2", hold)])
             .list(CONFIG_MAPS, vec![])
-            .list(RECORDS, vec![])
+            .list(MAINTENANCES, vec![])
             .list(REPORTS, vec![])
             .list(DAEMON_SETS, vec![])
-            .answer("PATCH /api/v1/nodes/worker1", 200, json!({}))
-            .answer("PATCH /api/v1/nodes/worker2", 200, json!({}))
-            .answer(&format!("PATCH {CONFIG_MAPS}/maint-control"), 200, json!({}))
+            .with_response("PATCH /api/v1/nodes/worker1", 200, json!({}))
+            .with_response("PATCH /api/v1/nodes/worker2", 200, json!({}))
+            .with_response(&format!("PATCH {CONFIG_MAPS}/maint-control"), 200, json!({}))
     }
 
     /// Sets an answer.
-    pub fn answer(mut self, asked: &str, code: u16, body: Value) -> Self {
-        self.answers.insert(asked.to_owned(), (code, body));
+    pub fn with_response(mut self, request_line: &str, code: u16, body: Value) -> Self {
+        self.responses.insert(request_line.to_owned(), (code, body));
         self
     }
 
@@ -70,41 +70,45 @@ impl Api {
             Some("maintenancereports") => "MaintenanceReportList",
             _ => "MaintenanceList",
         };
-        self.answer(&format!("GET {path}"), 200, json!({"kind": kind, "metadata": {}, "items": items}))
+        self.with_response(&format!("GET {path}"), 200, json!({"kind": kind, "metadata": {}, "items": items}))
     }
 
     /// Puts a record there, in the list and by its name; words can be said in it.
-    pub fn record(self, record: &Value) -> Self {
+    pub fn with_run(self, record: &Value) -> Self {
         let name = record["metadata"]["name"].as_str().expect("a name");
-        self.answer(&format!("GET {RECORDS}/{name}"), 200, record.clone())
-            .answer(&format!("PATCH {RECORDS}/{name}"), 200, record.clone())
-            .list(RECORDS, vec![record.clone()])
+        self.with_response(&format!("GET {MAINTENANCES}/{name}"), 200, record.clone())
+            .with_response(&format!("PATCH {MAINTENANCES}/{name}"), 200, record.clone())
+            .list(MAINTENANCES, vec![record.clone()])
     }
 
     /// Refuses something, as an API server does.
-    pub fn refuse(self, asked: &str, code: u16, message: &str) -> Self {
-        self.answer(asked, code, json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "message": message}))
+    pub fn refuse(self, request_line: &str, code: u16, message: &str) -> Self {
+        self.with_response(
+            request_line,
+            code,
+            json!({"kind": "Status", "apiVersion": "v1", "status": "Failure", "message": message}),
+        )
     }
 
     /// What was written, as (`METHOD path`, body).
     pub fn writes(&self) -> Vec<(String, Value)> {
         let log = self.log.lock().expect("not poisoned");
-        log.iter().filter(|(asked, _)| !asked.starts_with("GET")).cloned().collect()
+        log.iter().filter(|(request_line, _)| !request_line.starts_with("GET")).cloned().collect()
     }
 
-    fn respond(&self, asked: String, body: Value) -> (u16, Value) {
-        let created = asked.starts_with("POST") && !self.answers.contains_key(&asked);
-        let answer = match self.answers.get(&asked) {
-            Some(answer) => answer.clone(),
-            None if asked == "GET /version" => (200, json!({"gitVersion": "v1.33.0"})),
+    fn respond(&self, request_line: String, body: Value) -> (u16, Value) {
+        let created = request_line.starts_with("POST") && !self.responses.contains_key(&request_line);
+        let reply = match self.responses.get(&request_line) {
+            Some(reply) => reply.clone(),
+            None if request_line == "GET /version" => (200, json!({"gitVersion": "v1.33.0"})),
             None if created => (201, body.clone()),
             None => (
                 404,
-                json!({"kind": "Status", "status": "Failure", "message": format!("no {asked}"), "reason": "NotFound", "details": {"name": "x"}}),
+                json!({"kind": "Status", "status": "Failure", "message": format!("no {request_line}"), "reason": "NotFound", "details": {"name": "x"}}),
             ),
         };
-        self.log.lock().expect("not poisoned").push((asked, body));
-        answer
+        self.log.lock().expect("not poisoned").push((request_line, body));
+        reply
     }
 
     /// Serves connections for ever.
@@ -116,7 +120,7 @@ impl Api {
             let service = service_fn(move |request: Request<Incoming>| {
                 let api = api.clone();
                 async move {
-                    let asked = format!("{} {}", request.method(), request.uri().path());
+                    let request_line = format!("{} {}", request.method(), request.uri().path());
                     let bytes = request
                         .into_body()
                         .collect()
@@ -124,7 +128,7 @@ impl Api {
                         .map(http_body_util::Collected::to_bytes)
                         .unwrap_or_default();
                     let body = serde_json::from_slice(&bytes).unwrap_or(Value::Null);
-                    let (code, body) = api.respond(asked, body);
+                    let (code, body) = api.respond(request_line, body);
                     let response = Response::builder().status(code).body(Full::new(Bytes::from(body.to_string())));
                     Ok::<_, Infallible>(response.expect("a response"))
                 }

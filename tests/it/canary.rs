@@ -34,7 +34,7 @@ fn one_lost_in<const N: u8>(answer: Vec<u8>) -> Vec<Vec<u8>> {
     if answer[1].is_multiple_of(N) { Vec::new() } else { vec![answer] }
 }
 
-async fn ask(udp: Reply, tcp: Reply, flags: &str) -> Run {
+async fn run_canary(udp: Reply, tcp: Reply, flags: &str) -> Run {
     let server = Server::bind().await.expect("a port");
     let line = format!("canary --server {} {flags}", server.address);
     let program = tokio::task::spawn_blocking(move || maint(&line.split_whitespace().collect::<Vec<_>>()));
@@ -42,17 +42,17 @@ async fn ask(udp: Reply, tcp: Reply, flags: &str) -> Run {
 }
 
 #[tokio::test]
-async fn every_loss_is_counted_and_named() {
-    let runs = join_all(ROWS.iter().map(|(_, udp, tcp, flags, ..)| ask(*udp, *tcp, flags))).await;
-    for ((name, .., code, said), run) in ROWS.iter().zip(runs) {
-        assert!(run.code == *code && run.stdout.ends_with(&format!("answered {said}\n")), "{name}: {run}");
+async fn counts_and_classifies_every_loss() {
+    let runs = join_all(ROWS.iter().map(|(_, udp, tcp, flags, ..)| run_canary(*udp, *tcp, flags))).await;
+    for ((name, .., code, expected), run) in ROWS.iter().zip(runs) {
+        assert!(run.code == *code && run.stdout.ends_with(&format!("answered {expected}\n")), "{name}: {run}");
     }
     println!("figure canary.loopback_cases {} cases", ROWS.len());
 }
 
 #[test]
-fn the_result_is_written_also_where_nobody_listens() {
-    let (_kept, path) = folder(&[]);
+fn writes_the_result_when_the_port_is_closed() {
+    let (_folder, path) = folder(&[]);
     let file = format!("{path}/result");
     let run = maint(&["canary", "--server", "127.0.0.1:1", "--queries", "5", "--result-file", &file, "-o", "json"]);
     let written: Value = serde_json::from_slice(&std::fs::read(file).expect("a result")).expect("JSON");
@@ -63,11 +63,11 @@ fn the_result_is_written_also_where_nobody_listens() {
 }
 
 #[test]
-fn settings_with_which_it_could_prove_nothing_are_refused() {
+fn rejects_unusable_settings() {
     let text = "[canary]\nenabled = true\nname = \"a b\"\nqueries = 0\ntimeout_seconds = 0\n";
-    let (_kept, path) = folder(&[("maint.toml", text)]);
+    let (_folder, path) = folder(&[("maint.toml", text)]);
     let run = maint(&["config", "check", &format!("{path}/maint.toml")]);
-    for said in ["`image` is empty", "is no DNS name", "1 to 1000", "below `queries`", "1 to 3600"] {
-        assert!(run.code != 0 && run.to_string().contains(said), "{said}: {run}");
+    for expected in ["`image` is empty", "is no DNS name", "1 to 1000", "below `queries`", "1 to 3600"] {
+        assert!(run.code != 0 && run.to_string().contains(expected), "{expected}: {run}");
     }
 }

@@ -7,12 +7,12 @@ use serde_json::Value;
 use crate::support::{DUMP, assert_run, copied_dump, folder, maint, maint_with};
 
 #[test]
-fn a_free_node() {
+fn clear_node() {
     assert_run!("check_worker2", maint(&["check", "worker2", "--from", DUMP]));
 }
 
 #[test]
-fn its_blocked_neighbour() {
+fn blocked_node() {
     assert_run!("check_worker1", maint(&["check", "worker1", "--from", DUMP]));
 }
 
@@ -22,12 +22,12 @@ fn all_nodes() {
 }
 
 #[test]
-fn a_service_restart() {
+fn service_restart() {
     assert_run!("check_service_restart", maint(&["check", "worker1", "--scope", "service-restart", "--from", DUMP]));
 }
 
 #[test]
-fn without_unicode_and_with_colours() {
+fn ascii_and_color_output() {
     let rows: &[(&str, &[&str], &[(&str, &str)], &str)] = &[
         ("--ascii", &["--ascii"], &[("LANG", "C.UTF-8")], "\n  OK    exclusive "),
         ("no locale", &[], &[], "\n  OK    exclusive "),
@@ -36,21 +36,21 @@ fn without_unicode_and_with_colours() {
         ("colours if asked", &["--color", "always"], &[("LANG", "C.UTF-8")], "\n  \u{1b}[32m√\u{1b}[0m exclusive "),
         ("no colours in a pipe", &["--color", "auto"], &[("LANG", "C.UTF-8")], "\n  √ exclusive "),
     ];
-    for (name, flags, environment, wanted) in rows {
+    for (name, flags, environment, expected) in rows {
         let arguments = [&["check", "worker2", "--from", DUMP], *flags].concat();
         let run = maint_with(&arguments, environment);
-        assert!(run.stdout.contains(wanted), "{name}: {run}");
+        assert!(run.stdout.contains(expected), "{name}: {run}");
         assert_eq!(run.code, 0, "{name}: {run}");
     }
 }
 
 #[test]
-fn json_is_one_document_and_keeps_its_names() {
+fn json_has_stable_field_names() {
     let run = maint(&["check", "worker1", "--from", DUMP, "-o", "json"]);
     let mut document: Value = serde_json::from_str(&run.stdout).expect("one document");
     assert!(document["generatedAt"].take().is_string());
     assert_eq!(run.stderr, "");
-    for (pointer, wanted) in [
+    for (pointer, expected) in [
         ("/apiVersion", "maint.dev/v1"),
         ("/kind", "CheckReport"),
         ("/now", "2026-11-30T01:00:00Z"),
@@ -62,7 +62,7 @@ fn json_is_one_document_and_keeps_its_names() {
         ("/trigger", "unattended"),
         ("/nodes/0/name", "worker1"),
     ] {
-        assert_eq!(document.pointer(pointer).and_then(Value::as_str), Some(wanted), "{pointer}");
+        assert_eq!(document.pointer(pointer).and_then(Value::as_str), Some(expected), "{pointer}");
     }
     insta::with_settings!({prepend_module_to_snapshot => false, omit_expression => true}, {
         insta::assert_snapshot!("check_worker1_json", serde_json::to_string_pretty(&document).expect("JSON"));
@@ -70,7 +70,7 @@ fn json_is_one_document_and_keeps_its_names() {
 }
 
 #[test]
-fn all_nodes_in_json_have_all_their_findings() {
+fn json_lists_all_findings_of_all_nodes() {
     let run = maint(&["check", "--from", DUMP, "-o", "json"]);
     let document: Value = serde_json::from_str(&run.stdout).expect("one document");
     let nodes = document["nodes"].as_array().expect("nodes");
@@ -80,14 +80,14 @@ fn all_nodes_in_json_have_all_their_findings() {
 }
 
 /// What a row changes in a copy of the dump: file, text to replace, by what. An empty text replaces the whole file.
-type Bend = (&'static str, &'static str, &'static str);
+type Edit = (&'static str, &'static str, &'static str);
 
 #[test]
-fn a_dump_that_lacks_or_refuses_something_is_never_clear() {
+fn an_incomplete_dump_is_never_clear() {
     let status =
         r#"{"kind":"Status","apiVersion":"v1","status":"Failure","message":"no","reason":"Forbidden","code":403}"#;
     let empty = "apiVersion: v1\nitems: []\nkind: List\nmetadata:\n  resourceVersion: \"\"\n";
-    let rows: &[(&str, &[Bend], i32, &str)] = &[
+    let rows: &[(&str, &[Edit], i32, &str)] = &[
         ("volumes refused", &[("volumes.longhorn.io.yaml", "", status)], 4, "could not be read (forbidden): "),
         ("an empty List of attachments", &[("volumeattachments.yaml", "", empty)], 4, "--complete"),
         ("volumes cut to an empty List", &[("volumes.longhorn.io.yaml", "", empty)], 4, "--complete"),
@@ -99,9 +99,9 @@ fn a_dump_that_lacks_or_refuses_something_is_never_clear() {
             "apiVersion is discovery.k8s.io/v1beta1, wanted discovery.k8s.io/v1",
         ),
     ];
-    for (name, bends, code, wanted) in rows {
+    for (name, edits, code, expected) in rows {
         let (_folder, path) = copied_dump();
-        for (file, text, by) in *bends {
+        for (file, text, by) in *edits {
             let file = path.join(file);
             let old = fs::read_to_string(&file).expect("read");
             let new = if text.is_empty() { (*by).to_owned() } else { old.replace(text, by) };
@@ -110,12 +110,12 @@ fn a_dump_that_lacks_or_refuses_something_is_never_clear() {
         }
         let run = maint(&["check", "worker2", "--from", &path.display().to_string()]);
         assert_eq!(run.code, *code, "{name}: {run}");
-        assert!(run.stdout.contains(wanted), "{name}: {run}");
+        assert!(run.stdout.contains(expected), "{name}: {run}");
     }
 }
 
 #[test]
-fn every_file_of_the_dump_counts() {
+fn every_file_of_the_dump_is_needed() {
     // What no gate of moment `start` reads for a healthy cluster, or what an absent kind answers for.
     let not_needed = ["deployments.yaml"];
     for entry in fs::read_dir(crate::support::root().join(DUMP)).expect("the dump") {
@@ -136,14 +136,14 @@ fn every_file_of_the_dump_counts() {
         let all = maint(&["check", "--from", &path.display().to_string(), "--now", "2026-11-30T01:00:00Z"]);
         assert!(all.code == 4 || all.code == 3, "without {name}: {all}");
         if name == "nodes.json" {
-            let wanted = "error: cannot tell which nodes there are (partial): no file in the dump has kind Node";
-            assert!(all.stderr.starts_with(wanted), "{all}");
+            let expected = "error: cannot tell which nodes there are (partial): no file in the dump has kind Node";
+            assert!(all.stderr.starts_with(expected), "{all}");
         }
     }
 }
 
 #[test]
-fn what_is_no_dump_is_an_error_that_says_what_to_do() {
+fn invalid_dumps_fail_with_help() {
     let node = r#"{"apiVersion":"v1","kind":"Node","metadata":{"name":"a","resourceVersion":"1"}}"#;
     let newer = r#"{"apiVersion":"v1","kind":"Node","metadata":{"name":"a","resourceVersion":"2"}}"#;
     let rows: &[(&str, &[(&str, &str)], &str)] = &[
@@ -164,12 +164,12 @@ fn what_is_no_dump_is_an_error_that_says_what_to_do() {
         ("two moments", &[("a", node), ("b", newer)], "error: DUMP/b:1: Node a differs from the one in DUMP/a:1"),
         ("no clock", &[("a", node)], "error: DUMP: no Lease tells when the dump was taken"),
     ];
-    for (name, files, wanted) in rows {
+    for (name, files, expected) in rows {
         let (_folder, path) = folder(files);
         let run = maint(&["check", "--from", &path]).without(&path);
         assert_eq!(run.code, 1, "{name}: {run}");
         assert_eq!(run.stdout, "", "{name}: nothing is judged: {run}");
-        assert!(run.stderr.starts_with(wanted), "{name}: {run}");
+        assert!(run.stderr.starts_with(expected), "{name}: {run}");
         assert!(run.stderr.contains("\n  help: "), "{name}: {run}");
     }
     let run = maint(&["check", "--from", "no/such/path"]);
@@ -178,7 +178,7 @@ fn what_is_no_dump_is_an_error_that_says_what_to_do() {
 }
 
 #[test]
-fn a_file_beyond_the_limit_is_refused_unread() {
+fn rejects_an_oversized_file_without_reading_it() {
     let (folder, path) = folder(&[]);
     let file = fs::File::create(folder.path().join("big.json")).expect("made");
     file.set_len(512 * 1024 * 1024 + 1).expect("sparse");
@@ -218,11 +218,11 @@ fn usage_errors() {
         ("an unknown verb", &["chek"], "error: unrecognized subcommand 'chek'"),
         ("an unknown format", &["check", "-o", "yaml"], "error: invalid value 'yaml' for '--output <OUTPUT>'"),
     ];
-    for (name, arguments, wanted) in rows {
+    for (name, arguments, expected) in rows {
         let run = maint(arguments);
         assert_eq!(run.code, 2, "{name}: {run}");
         assert_eq!(run.stdout, "", "{name}: {run}");
-        assert!(run.stderr.starts_with(wanted), "{name}: {run}");
+        assert!(run.stderr.starts_with(expected), "{name}: {run}");
     }
     let nothing: [&str; 0] = [];
     let run = maint(&nothing);
@@ -232,7 +232,7 @@ fn usage_errors() {
 }
 
 #[test]
-fn the_clock_can_be_given() {
+fn now_flag_sets_the_clock() {
     let run = maint(&["check", "worker2", "--from", DUMP, "--now", "2026-11-30T03:00:00+02:00"]);
     assert!(run.stdout.contains("judged at 2026-11-30T01:00:00Z (as given by --now)"), "{run}");
 }

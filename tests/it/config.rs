@@ -3,13 +3,13 @@
 use crate::support::{DUMP, assert_run, folder, maint, maint_with};
 
 #[test]
-fn the_shipped_file_is_fine() {
+fn the_shipped_file_is_valid() {
     let run = maint(&["config", "check", "config/maint.toml"]);
     assert_eq!((run.code, run.stdout.as_str()), (0, "config/maint.toml is fine\n"), "{run}");
 }
 
 #[test]
-fn what_is_in_force_is_shown_as_toml() {
+fn shows_the_effective_configuration_as_toml() {
     let defaults = maint(&["config", "show"]);
     assert_run!("config_show", defaults);
     // What is shown can be read again and means the same.
@@ -47,22 +47,22 @@ strategy = \"drain\"
         assert_eq!(run.code, 1, "{run}");
         assert_eq!(run.stdout, "", "nothing is judged with a bad file: {run}");
     }
-    let coloured = maint(&["config", "check", &file, "--color", "always"]);
-    assert!(coloured.stderr.contains('\u{1b}'), "{coloured}");
+    let colored = maint(&["config", "check", &file, "--color", "always"]);
+    assert!(colored.stderr.contains('\u{1b}'), "{colored}");
 }
 
 #[test]
-fn files_that_are_no_configuration() {
+fn rejects_invalid_files() {
     let rows: &[(&str, &str, &str)] = &[
         ("syntax", "namespace = \n[limits\n", "error: "),
         ("YAML", "namespace: maint\n", "error: "),
         ("a wrong type", "[limits]\nmax_unavailable = \"1\"\n", "error: invalid type: string \"1\", expected u32\n"),
     ];
-    for (name, text, wanted) in rows {
+    for (name, text, expected) in rows {
         let (_folder, path) = folder(&[("maint.toml", text)]);
         let run = maint(&["config", "check", &format!("{path}/maint.toml")]).without(&path);
         assert_eq!(run.code, 1, "{name}: {run}");
-        assert!(run.stderr.starts_with(wanted) && run.stderr.contains("--> DUMP/maint.toml:"), "{name}: {run}");
+        assert!(run.stderr.starts_with(expected) && run.stderr.contains("--> DUMP/maint.toml:"), "{name}: {run}");
     }
     let run = maint(&["config", "check", "no/such.toml"]);
     assert_eq!(run.code, 1, "{run}");
@@ -72,7 +72,7 @@ fn files_that_are_no_configuration() {
 }
 
 #[test]
-fn a_configured_scope_and_policy_are_in_force() {
+fn applies_a_configured_scope_and_policy() {
     let text = "[scopes.disk-swap]\nstrategy = \"drain\"\nreboots = false\n[gates]\nattachments = \"off\"\n";
     let (_folder, path) = folder(&[("maint.toml", text)]);
     let run =

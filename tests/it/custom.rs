@@ -6,17 +6,17 @@ use std::net::TcpListener;
 use serde_json::{Value, json};
 
 use crate::support::{DUMP, Run, assert_run, copied_dump, folder, maint, root};
-use crate::tidy::text_of;
+use crate::tidy::read_text;
 
 /// The examples of the manual, as one file.
 fn examples() -> String {
-    let page = text_of(&root().join("runbooks/operations/custom-gates.md"));
+    let page = read_text(&root().join("runbooks/operations/custom-gates.md"));
     page.split("```toml\n").skip(1).filter_map(|block| block.split("```").next()).collect()
 }
 
-fn with(settings: &str, verb: &[&str]) -> Run {
+fn with(settings: &str, args: &[&str]) -> Run {
     let (_folder, path) = folder(&[("maint.toml", settings)]);
-    maint(&[verb, &["--config", &format!("{path}/maint.toml")]].concat()).without(&path)
+    maint(&[args, &["--config", &format!("{path}/maint.toml")]].concat()).without(&path)
 }
 
 /// The reasons that the custom gates give for one node of a report.
@@ -28,7 +28,7 @@ fn reasons(run: &Run, node: usize) -> Vec<String> {
 }
 
 #[test]
-fn the_examples_judge_a_dump() {
+fn evaluates_the_examples_on_a_dump() {
     let (_folder, dump) = copied_dump();
     let from = dump.display().to_string();
     let list = |items: Value| json!({"apiVersion": "ceph.rook.io/v1", "kind": "CephClusterList", "items": items});
@@ -47,8 +47,8 @@ fn the_examples_judge_a_dump() {
         assert_eq!(reasons(&run, 0), [reason, "Passed", "NotAsked", "NotAsked"], "{run}");
         assert_eq!(run.code, code, "{run}");
     }
-    for verb in [&["check"][..], &["plan", "worker2"], &["post-check"]] {
-        let run = with(&examples(), &[verb, &["--from", &from]].concat());
+    for args in [&["check"][..], &["plan", "worker2"], &["post-check"]] {
+        let run = with(&examples(), &[args, &["--from", &from]].concat());
         assert!(run.code == 3 && run.stdout.contains("; runbook: Run `ceph status` in the toolbox"), "{run}");
     }
     let run = with(&examples(), &["check", "worker2", "--from", DUMP]);
@@ -57,16 +57,16 @@ fn the_examples_judge_a_dump() {
 
 #[test]
 fn a_file_is_checked_and_explained() {
-    let fine = with(&examples(), &["config", "check"]);
-    assert_eq!((fine.code, fine.stderr.as_str()), (0, ""), "{fine}");
-    let waits_for_us = examples().replace("\"settle\"", "\"verify\"");
-    let warned = with(&waits_for_us, &["config", "check"]);
+    let valid = with(&examples(), &["config", "check"]);
+    assert_eq!((valid.code, valid.stderr.as_str()), (0, ""), "{valid}");
+    let at_verify = examples().replace("\"settle\"", "\"verify\"");
+    let warned = with(&at_verify, &["config", "check"]);
     assert!(warned.code == 0 && warned.stderr.starts_with("warning: gate custom-ceph may depend on"), "{warned}");
-    assert_run!("custom_explain", with(&waits_for_us, &["explain", "custom-ceph"]));
+    assert_run!("custom_explain", with(&at_verify, &["explain", "custom-ceph"]));
     assert!(with(&examples(), &["explain"]).stdout.contains("\ncustom-ups (warn)\n"));
     assert_eq!(maint(&["explain", "custom-ceph"]).code, 2);
-    let slips = examples().replace("object.status", "status").replace("timeout_seconds = 2", "timeout_seconds = 0");
-    assert_run!("custom_errors", with(&slips, &["config", "check"]));
+    let invalid = examples().replace("object.status", "status").replace("timeout_seconds = 2", "timeout_seconds = 0");
+    assert_run!("custom_errors", with(&invalid, &["config", "check"]));
 }
 
 /// Answers by the path: as a Prometheus, as a good server and as bad ones.
@@ -97,7 +97,7 @@ fn serve(listener: TcpListener) {
     clippy::disallowed_methods,
     reason = "a server beside the program under test; it ends with the test's process"
 )]
-pub fn are_asked_live(kubeconfig: &str, config: &str) {
+pub fn assert_evaluated_live(kubeconfig: &str, config: &str) {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let url = format!("http://{}", listener.local_addr().expect("an address"));
     std::thread::spawn(move || serve(listener));
@@ -113,12 +113,12 @@ pub fn are_asked_live(kubeconfig: &str, config: &str) {
         (format!("http.url = '{url}/huge'"), [failed, failed]),
         (format!("http.url = '{url}/silent'\ntimeout_seconds = 1"), [failed, failed]),
     ];
-    let mut settings = text_of(config.as_ref());
+    let mut settings = read_text(config.as_ref());
     for (index, (gate, _)) in rows.iter().enumerate() {
         settings.push_str(&format!("\n[[custom]]\nid = 'custom-{index}'\n{gate}\n"));
     }
     let run = with(&settings, &["check", "-o", "json", "--kubeconfig", kubeconfig]);
     for node in [0, 1] {
-        assert_eq!(reasons(&run, node), rows.each_ref().map(|(_, wanted)| wanted[node]), "{run}");
+        assert_eq!(reasons(&run, node), rows.each_ref().map(|(_, expected)| expected[node]), "{run}");
     }
 }

@@ -9,7 +9,7 @@ use crate::support::{Run, folder, maint, maint_with, root};
 const FAST: &[&str] = &["demo", "--speed", "100000"];
 
 #[test]
-fn the_night_is_told_to_its_end() {
+fn prints_the_full_timeline() {
     let run = maint(FAST);
     assert_eq!((run.code, run.stderr.as_str()), (0, ""), "{run}");
     let mut rest = run.stdout.as_str();
@@ -36,19 +36,19 @@ fn the_night_is_told_to_its_end() {
 }
 
 #[test]
-fn a_document_holds_what_came_of_it() {
+fn json_contains_the_result() {
     let run = maint(&[FAST, &["--scenario", "observe", "-o", "json"]].concat());
     assert_eq!(run.code, 0, "{run}");
     let document: serde_json::Value = serde_json::from_str(&run.stdout).expect("one document");
     assert_eq!(document["kind"], "Demo");
     assert_eq!(document["endedAsItShould"], true);
     assert_eq!(document["report"]["status"]["verdict"], "observed");
-    let told = run.stderr.split_whitespace().collect::<Vec<_>>().join(" ");
-    assert!(told.contains("would have begun"), "the night is talk then: {run}");
+    let timeline = run.stderr.split_whitespace().collect::<Vec<_>>().join(" ");
+    assert!(timeline.contains("would have begun"), "the night is talk then: {run}");
 }
 
 #[test]
-fn an_unknown_scenario_is_answered_with_the_known_ones() {
+fn an_unknown_scenario_lists_the_known_ones() {
     let run = maint(&["demo", "--scenario", "nigth"]);
     assert_eq!(run.code, 2, "{run}");
     let help = maint(&["demo", "--help"]).stdout;
@@ -75,7 +75,7 @@ fn watches_until_ctrl_c(kubeconfig: &str) {
 }
 
 /// Where the kubeconfig's server is gone, a post-check asks another one that it knows.
-fn another_api_server_answers(kubeconfig: &str, config: &str, matrix: &Run) {
+fn fails_over_to_another_api_server(kubeconfig: &str, config: &str, matrix: &Run) {
     let matrix: serde_json::Value = serde_json::from_str(&matrix.stdout).expect("one document");
     let address = matrix["apiServers"][1]["address"].as_str().expect("an address");
     let mut settings: toml::Table = std::fs::read_to_string(config).expect("its settings").parse().expect("TOML");
@@ -89,8 +89,8 @@ fn another_api_server_answers(kubeconfig: &str, config: &str, matrix: &Run) {
     let (_folder, path) =
         folder(&[("kubeconfig", &text.replace(server, &gone)), ("maint.toml", &settings.to_string())]);
     let (kubeconfig, config) = (format!("{path}/kubeconfig"), format!("{path}/maint.toml"));
-    let verb = ["post-check", "--timeout", "0s", "--kubeconfig", &kubeconfig, "--config", &config];
-    let run = maint_with(&verb, &[("LANG", "C.UTF-8")]);
+    let args = ["post-check", "--timeout", "0s", "--kubeconfig", &kubeconfig, "--config", &config];
+    let run = maint_with(&args, &[("LANG", "C.UTF-8")]);
     assert_eq!(run.code, 0, "{run}");
     assert!(run.stdout.contains(&format!("live API server {address}, since the server of ")), "{run}");
 }
@@ -109,7 +109,7 @@ impl Drop for Served {
 /// Only Linux has more than one loopback address by default.
 #[cfg_attr(target_os = "linux", test)]
 #[cfg_attr(not(target_os = "linux"), expect(dead_code, reason = "not a test here"))]
-fn verbs_work_on_the_cluster_that_is_served() {
+fn subcommands_work_on_the_served_cluster() {
     let mut command = Command::new(env!("CARGO_BIN_EXE_maint"));
     command.args([FAST, &["--scenario", "smooth", "--serve"]].concat()).current_dir(root());
     let mut served = Served(command.stdout(Stdio::piped()).spawn().expect("the demo runs"));
@@ -122,7 +122,8 @@ fn verbs_work_on_the_cluster_that_is_served() {
     let (kubeconfig, config) = (of("KUBECONFIG="), of("MAINT_CONFIG="));
     lines.find(|line| line.contains("Ctrl-C ends it")).expect("it stays when the story is over");
     let environment = [("LANG", "C.UTF-8"), ("MAINT_CONFIG", config.as_str())];
-    let ask = |verb: &[&str]| -> Run { maint_with(&[verb, &["--kubeconfig", &kubeconfig]].concat(), &environment) };
+    let run_maint =
+        |args: &[&str]| -> Run { maint_with(&[args, &["--kubeconfig", &kubeconfig]].concat(), &environment) };
     let rows: &[(&[&str], i32, &str)] = &[
         (&["status"], 0, "n3    yes"),
         (&["matrix"], 0, "WHOLE 9 of 9"),
@@ -140,14 +141,14 @@ fn verbs_work_on_the_cluster_that_is_served() {
         (&["halt", "--reason", "wait"], 0, ""),
         (&["unhalt"], 0, ""),
     ];
-    crate::released::assert_live_fields_are_printed(ask);
-    for (verb, code, part) in rows {
-        let run = ask(verb);
+    crate::released::assert_live_fields_are_printed(run_maint);
+    for (args, code, part) in rows {
+        let run = run_maint(args);
         assert!(run.code == *code && format!("{}{}", run.stdout, run.stderr).contains(part), "{run}");
     }
     watches_until_ctrl_c(&kubeconfig);
-    crate::custom::are_asked_live(&kubeconfig, &config);
-    another_api_server_answers(&kubeconfig, &config, &ask(&["matrix", "-o", "json"]));
+    crate::custom::assert_evaluated_live(&kubeconfig, &config);
+    fails_over_to_another_api_server(&kubeconfig, &config, &run_maint(&["matrix", "-o", "json"]));
     let id = i32::try_from(served.0.id()).expect("a process id");
     nix::sys::signal::kill(nix::unistd::Pid::from_raw(id), nix::sys::signal::Signal::SIGINT).expect("Ctrl-C");
     assert!(served.0.wait().expect("it ends").success(), "the story ended as it should");

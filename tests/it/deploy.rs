@@ -2,15 +2,15 @@
 
 use std::path::PathBuf;
 
-use maint_core::rbac::{Part, manifest};
+use maint_core::rbac::{DeployComponent, manifest};
 use serde_json::Value;
 
 use crate::support::{maint, root};
-use crate::tidy::{files, same_or_bless, shown, text_of};
+use crate::tidy::{assert_or_bless, files, read_text, relative_path};
 
 /// Every document of a file.
 fn documents(path: &std::path::Path) -> Vec<Value> {
-    serde_saphyr::from_multiple(&text_of(path)).unwrap_or_else(|error| panic!("{}: {error}", shown(path)))
+    serde_saphyr::from_multiple(&read_text(path)).unwrap_or_else(|error| panic!("{}: {error}", relative_path(path)))
 }
 
 fn manifests() -> Vec<PathBuf> {
@@ -20,37 +20,37 @@ fn manifests() -> Vec<PathBuf> {
 }
 
 #[test]
-fn the_roles_are_the_table_of_rights() {
+fn roles_match_the_permission_table() {
     for (part, folder) in [
-        (Part::Base, "base"),
-        (Part::Actions, "actions"),
-        (Part::Canary, "canary"),
-        (Part::Kured, "kured"),
-        (Part::PodLog, "pod-log"),
+        (DeployComponent::Base, "base"),
+        (DeployComponent::Actions, "actions"),
+        (DeployComponent::Canary, "canary"),
+        (DeployComponent::Kured, "kured"),
+        (DeployComponent::PodLog, "pod-log"),
     ] {
-        same_or_bless(&root().join(format!("deploy/{folder}/rbac.yaml")), &manifest(part));
+        assert_or_bless(&root().join(format!("deploy/{folder}/rbac.yaml")), &manifest(part));
     }
 }
 
 #[test]
-fn the_crds_are_those_of_the_program() {
+fn crds_match_the_program() {
     let run = maint(&["crds"]);
     let text = format!("# `maint crds`, kept equal by `MAINT_BLESS=1 cargo test --test it deploy`.\n{}", run.stdout);
-    same_or_bless(&root().join("deploy/base/crds.yaml"), &text);
+    assert_or_bless(&root().join("deploy/base/crds.yaml"), &text);
 }
 
 /// kustomize takes no file from outside of its folder.
 #[test]
 fn the_configuration_is_the_shipped_one() {
-    same_or_bless(&root().join("deploy/base/maint.toml"), &text_of(&root().join("config/maint.toml")));
+    assert_or_bless(&root().join("deploy/base/maint.toml"), &read_text(&root().join("config/maint.toml")));
 }
 
 #[test]
-fn every_manifest_can_be_read_and_says_what_it_is() {
+fn every_manifest_parses_and_has_a_kind() {
     for path in manifests() {
         for document in documents(&path) {
             let values = path.ends_with("values.yaml");
-            assert!(values || document["kind"].is_string(), "{} has a document without kind", shown(&path));
+            assert!(values || document["kind"].is_string(), "{} has a document without kind", relative_path(&path));
         }
     }
 }
@@ -64,7 +64,7 @@ fn no_role_has_a_wildcard_or_reads_secrets() {
                 rules += 1;
                 let text = rule.to_string();
                 let bad = ["\"*\"", "secrets", "pods/exec", "pods/attach"].iter().find(|word| text.contains(**word));
-                assert!(bad.is_none(), "{} grants {bad:?}: {text}", shown(&path));
+                assert!(bad.is_none(), "{} grants {bad:?}: {text}", relative_path(&path));
             }
         }
     }

@@ -19,7 +19,7 @@ fn installations() -> Vec<String> {
 }
 
 #[test]
-fn every_saved_installation_gets_its_answer() {
+fn every_installation_matches_its_snapshot() {
     let all = installations();
     for name in &all {
         let run = maint(&["doctor", "--from", &format!("{INSTALLATIONS}/{name}")]);
@@ -33,7 +33,7 @@ fn every_saved_installation_gets_its_answer() {
 }
 
 #[test]
-fn the_exit_code_is_the_worst_answer() {
+fn the_exit_code_reflects_the_worst_finding() {
     let rows = [
         ("manifest-1.20.0", 0),
         ("chart-6.1.0", 0),
@@ -61,17 +61,17 @@ fn the_shipped_dump_is_ready() {
 }
 
 #[test]
-fn a_visit_in_json_is_one_document() {
+fn json_is_one_document() {
     let run = maint(&["doctor", "--from", &format!("{INSTALLATIONS}/filter-hides.yaml"), "-o", "json"]);
     let document: Value = serde_json::from_str(&run.stdout).expect("one document");
     assert_eq!((run.code, run.stderr.as_str()), (3, ""));
-    for (pointer, wanted) in [
+    for (pointer, expected) in [
         ("/apiVersion", "maint.dev/v1"),
         ("/kind", "DoctorReport"),
         ("/verdict", "blocked"),
         ("/checks/0/id", "rights"),
     ] {
-        assert_eq!(document.pointer(pointer).and_then(Value::as_str), Some(wanted), "{pointer}");
+        assert_eq!(document.pointer(pointer).and_then(Value::as_str), Some(expected), "{pointer}");
     }
     let findings: Vec<&Value> = document["checks"]
         .as_array()
@@ -88,7 +88,7 @@ fn a_visit_in_json_is_one_document() {
 }
 
 #[test]
-fn the_lock_is_shown_with_what_kured_does_with_it() {
+fn shows_the_lock_and_its_effect_on_kured() {
     let of = |name: &str| maint(&["lock", "show", "--from", &format!("{INSTALLATIONS}/{name}.yaml")]);
     assert_run!("lock_show_ghost", of("lock-ghost-and-leftovers"));
     assert_run!("lock_show_garbage", of("lock-garbage"));
@@ -106,9 +106,9 @@ fn the_lock_is_shown_with_what_kured_does_with_it() {
 }
 
 #[test]
-fn the_helps_have_examples() {
-    for verb in [&["doctor", "--help"][..], &["lock", "show", "--help"], &["lock", "release", "--help"]] {
-        let run = maint(verb);
+fn help_has_examples() {
+    for args in [&["doctor", "--help"][..], &["lock", "show", "--help"], &["lock", "release", "--help"]] {
+        let run = maint(args);
         assert_eq!(run.code, 0, "{run}");
         assert!(run.stdout.contains("Examples:\n  maint "), "{run}");
     }

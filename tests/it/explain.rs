@@ -6,7 +6,7 @@ use maint_core::gates::GATES;
 use crate::support::maint;
 
 #[test]
-fn without_a_name_every_gate_and_reason_is_listed() {
+fn lists_every_gate_and_reason_by_default() {
     let run = maint(&["explain"]);
     assert_eq!(run.code, 0, "{run}");
     for gate in GATES {
@@ -34,14 +34,14 @@ fn every_gate_and_every_reason_can_be_explained() {
 }
 
 #[test]
-fn upper_and_lower_case_do_not_matter_and_a_slip_gets_the_nearest() {
+fn ignores_case_and_suggests_the_nearest_name() {
     assert_eq!(maint(&["explain", "halted"]).code, 0);
     let rows = [("longhorn-volume", "longhorn-volumes"), ("LonghornVolumeRebuild", "LonghornVolumeRebuilding")];
-    for (slip, nearest) in rows {
-        let run = maint(&["explain", slip]);
+    for (typo, nearest) in rows {
+        let run = maint(&["explain", typo]);
         assert_eq!(run.code, 2, "{run}");
-        let wanted = format!("error: unknown gate or reason `{slip}`, did you mean `{nearest}`?\n");
-        assert!(run.stderr.starts_with(&wanted), "{run}");
+        let expected = format!("error: unknown gate or reason `{typo}`, did you mean `{nearest}`?\n");
+        assert!(run.stderr.starts_with(&expected), "{run}");
     }
 }
 

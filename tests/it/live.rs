@@ -15,7 +15,7 @@ fn kubeconfig(server: &str) -> String {
 }
 
 /// Verbs that read a cluster, each by a way of its own.
-const VERBS: &[&[&str]] = &[
+const SUBCOMMANDS: &[&[&str]] = &[
     &["check", "worker2"],
     &["matrix"],
     &["doctor"],
@@ -27,13 +27,13 @@ const VERBS: &[&[&str]] = &[
 ];
 
 /// Runs the verbs against a kubeconfig with this text, with nothing else in the environment.
-fn ask(text: &str, flags: &[&str]) -> Vec<Run> {
+fn run_all(text: &str, flags: &[&str]) -> Vec<Run> {
     let (_folder, path) = folder(&[("config", text)]);
     let file = format!("{path}/config");
-    VERBS
+    SUBCOMMANDS
         .iter()
-        .map(|verb| {
-            let arguments = [verb, flags, &["--kubeconfig", &file]].concat();
+        .map(|args| {
+            let arguments = [args, flags, &["--kubeconfig", &file]].concat();
             maint_with(&arguments, &[("LANG", "C.UTF-8"), ("HOME", &path)]).without(&path)
         })
         .collect()
@@ -43,8 +43,8 @@ fn ask(text: &str, flags: &[&str]) -> Vec<Run> {
 fn assert_error(row: &str, run: &Run, parts: &[&str]) {
     assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{row}: {run}");
     let lines: Vec<&str> = run.stderr.lines().collect();
-    let [wrong, helps] = lines.as_slice() else { panic!("{row}: no two lines: {run}") };
-    assert!(wrong.starts_with("error: ") && helps.starts_with("  what helps: "), "{row}: {run}");
+    let [error, remedy] = lines.as_slice() else { panic!("{row}: no two lines: {run}") };
+    assert!(error.starts_with("error: ") && remedy.starts_with("  what helps: "), "{row}: {run}");
     for part in parts {
         assert!(run.stderr.contains(part), "{row}: no `{part}`: {run}");
     }
@@ -53,8 +53,8 @@ fn assert_error(row: &str, run: &Run, parts: &[&str]) {
 #[test]
 fn no_kubeconfig_at_all() {
     let (_folder, home) = folder(&[]);
-    for verb in [&[&["check"][..], &["check", "worker2", "-o", "json"]][..], VERBS].concat() {
-        let run = maint_with(verb, &[("LANG", "C.UTF-8"), ("HOME", &home)]).without(&home);
+    for args in [&[&["check"][..], &["check", "worker2", "-o", "json"]][..], SUBCOMMANDS].concat() {
+        let run = maint_with(args, &[("LANG", "C.UTF-8"), ("HOME", &home)]).without(&home);
         assert_error("none", &run, &["no kubeconfig", "--kubeconfig"]);
     }
     let named = maint_with(&["matrix", "--kubeconfig", "/nowhere/config"], &[("HOME", &home)]);
@@ -64,7 +64,7 @@ fn no_kubeconfig_at_all() {
 }
 
 #[test]
-fn kubeconfigs_that_lead_nowhere() {
+fn unusable_kubeconfigs() {
     // Bound and gone again: nobody listens there now.
     let closed = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address");
     let good = kubeconfig(&format!("https://{closed}"));
@@ -83,14 +83,14 @@ fn kubeconfigs_that_lead_nowhere() {
         ),
     ];
     for (row, text, flags, parts) in rows {
-        for run in ask(text, flags) {
+        for run in run_all(text, flags) {
             assert_error(row, &run, parts);
         }
     }
 }
 
 #[test]
-fn a_port_that_never_answers() {
+fn a_port_that_never_responds() {
     // The kernel takes the connection; nobody ever reads from it.
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
@@ -101,7 +101,7 @@ fn a_port_that_never_answers() {
 
 #[test]
 #[expect(clippy::disallowed_methods, reason = "a server beside the program under test; it ends with its one answer")]
-fn a_server_that_speaks_no_tls() {
+fn a_server_without_tls() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("an address").to_string();
     let answering = std::thread::spawn(move || {
@@ -120,12 +120,12 @@ fn a_server_that_speaks_no_tls() {
     clippy::disallowed_methods,
     reason = "a server beside the program under test; it ends with the test's process"
 )]
-fn the_service_goes_on_where_its_log_cannot_be_written() {
+fn the_service_survives_an_unwritable_log() {
     let listener = TcpListener::bind("127.0.0.1:0").expect("a port");
     let address = listener.local_addr().expect("its address");
-    let (asked, calls) = std::sync::mpsc::channel();
+    let (sender, calls) = std::sync::mpsc::channel();
     // Every question is cut off, which the service logs, and asks again.
-    std::thread::spawn(move || listener.incoming().try_for_each(|stream| asked.send(stream.map(drop).is_ok())));
+    std::thread::spawn(move || listener.incoming().try_for_each(|stream| sender.send(stream.map(drop).is_ok())));
     let (_folder, path) = folder(&[("config", &kubeconfig(&format!("http://{address}")))]);
     let full = std::fs::File::options().write(true).open("/dev/full").expect("a file that is always full");
     let mut service = std::process::Command::new(env!("CARGO_BIN_EXE_maint"))
@@ -136,9 +136,9 @@ fn the_service_goes_on_where_its_log_cannot_be_written() {
         .spawn()
         .expect("the binary runs");
     let limit = std::time::Duration::from_secs(30);
-    let heard = (0..6).take_while(|_| calls.recv_timeout(limit).is_ok()).count();
+    let received = (0..6).take_while(|_| calls.recv_timeout(limit).is_ok()).count();
     let ended = service.try_wait().expect("its state");
     service.kill().expect("it is there to be ended");
     service.wait().expect("it ended");
-    assert_eq!((heard, ended), (6, None), "questions heard, and how the service ended");
+    assert_eq!((received, ended), (6, None), "questions heard, and how the service ended");
 }

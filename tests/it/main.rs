@@ -9,6 +9,7 @@
 )]
 
 mod api;
+mod api_failures;
 mod canary;
 mod check;
 mod config;
@@ -18,15 +19,14 @@ mod deploy;
 mod doctor;
 mod drain_limit;
 mod explain;
+mod fixtures;
 mod live;
-mod pictures;
 mod plan;
 mod post_check;
 mod released;
 #[cfg(target_os = "linux")]
 mod scale;
-mod sick;
+mod subcommands;
 mod support;
 mod tidy;
-mod verbs;
 mod windows;

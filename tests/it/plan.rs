@@ -11,7 +11,7 @@ const NIGHT: &str = "mode = \"auto\"\nwindows = [{ name = \"night\", days = [\"m
                      duration = \"2h\", zone = \"UTC\" }]\n";
 
 /// A copy of the dump with some text replaced in one of its files, and the configuration of a night.
-fn bent(file: &str, text: &str, by: &str) -> (tempfile::TempDir, String) {
+fn edited_dump(file: &str, text: &str, by: &str) -> (tempfile::TempDir, String) {
     let (folder, path) = copied_dump();
     let file = path.join(file);
     let old = fs::read_to_string(&file).expect("read");
@@ -27,12 +27,12 @@ fn night() -> (tempfile::TempDir, String) {
 }
 
 #[test]
-fn a_free_node() {
+fn clear_node() {
     assert_run!("plan_worker2", maint(&["plan", "worker2", "--from", DUMP]));
 }
 
 #[test]
-fn its_blocked_neighbour() {
+fn blocked_node() {
     assert_run!("plan_worker1", maint(&["plan", "worker1", "--from", DUMP]));
 }
 
@@ -57,7 +57,7 @@ fn a_service_restart_at_another_time() {
 #[test]
 fn a_drain_that_never_ends() {
     // Both replicas are wanted, and two is all that there are.
-    let (_folder, path) = bent(
+    let (_folder, path) = edited_dump(
         "poddisruptionbudgets.yaml",
         "desiredHealthy: 1\n    disruptionsAllowed: 1",
         "desiredHealthy: 2\n    disruptionsAllowed: 0",
@@ -66,8 +66,8 @@ fn a_drain_that_never_ends() {
 }
 
 #[test]
-fn a_drain_that_a_budget_holds_now() {
-    let (_folder, path) = bent(
+fn a_drain_that_a_budget_currently_blocks() {
+    let (_folder, path) = edited_dump(
         "poddisruptionbudgets.yaml",
         "currentHealthy: 2\n    desiredHealthy: 1\n    disruptionsAllowed: 1\n    expectedPods: 2",
         "currentHealthy: 2\n    desiredHealthy: 2\n    disruptionsAllowed: 0\n    expectedPods: 3",
@@ -76,7 +76,7 @@ fn a_drain_that_a_budget_holds_now() {
 }
 
 #[test]
-fn a_kind_that_the_dump_lacks_is_unknown() {
+fn a_missing_kind_is_unknown() {
     let (_folder, path) = copied_dump();
     fs::remove_file(path.join("poddisruptionbudgets.yaml")).expect("removed");
     let path = path.display().to_string();
@@ -90,13 +90,13 @@ fn a_kind_that_the_dump_lacks_is_unknown() {
 }
 
 #[test]
-fn which_node_comes_next() {
+fn node_order() {
     assert_run!("plan_order", maint(&["plan", "--from", DUMP]));
 }
 
 #[test]
-fn which_node_comes_next_of_those_that_wish_it() {
-    let wish = |name: &str, node: &str, time: &str, status: &str| {
+fn node_order_with_pending_requests() {
+    let request = |name: &str, node: &str, time: &str, status: &str| {
         format!(
             "---\napiVersion: maint.dev/v1alpha1\nkind: Maintenance\nmetadata:\n  name: {name}\n  uid: u-{name}\n  \
              creationTimestamp: \"2026-11-30T{time}Z\"\nspec:\n  nodeName: {node}\n  scope: reboot\n  action: kured\n  \
@@ -105,8 +105,8 @@ fn which_node_comes_next_of_those_that_wish_it() {
     };
     let (_folder, path) = copied_dump();
     let all = [
-        wish("worker2-b-1", "worker2", "00:45:00", ""),
-        wish(
+        request("worker2-b-1", "worker2", "00:45:00", ""),
+        request(
             "worker1-b-1",
             "worker1",
             "00:15:00",
@@ -119,7 +119,7 @@ fn which_node_comes_next_of_those_that_wish_it() {
 }
 
 #[test]
-fn json_is_one_document_and_keeps_its_names() {
+fn json_has_stable_field_names() {
     for (arguments, snapshot) in [
         (vec!["plan", "worker2", "--from", DUMP, "-o", "json"], "plan_worker2_json"),
         (vec!["plan", "--from", DUMP, "-o", "json"], "plan_order_json"),
@@ -136,10 +136,10 @@ fn json_is_one_document_and_keeps_its_names() {
 }
 
 #[test]
-fn plan_and_check_end_alike_where_no_drain_is_in_the_way() {
+fn plan_and_check_agree_unless_the_drain_blocks() {
     for node in ["worker1", "worker2", "worker3"] {
         for scope in ["reboot", "service-restart", "power-off"] {
-            let arguments = |verb| [verb, node, "--scope", scope, "--from", DUMP];
+            let arguments = |subcommand| [subcommand, node, "--scope", scope, "--from", DUMP];
             let (plan, check) = (maint(&arguments("plan")), maint(&arguments("check")));
             assert_eq!(plan.code, check.code, "{node} {scope}: {plan}\n{check}");
         }
@@ -170,9 +170,9 @@ fn usage_errors() {
             "error: the following required arguments were not provided:\n  --from <PATH>",
         ),
     ];
-    for (name, arguments, wanted) in rows {
+    for (name, arguments, expected) in rows {
         let run = maint(arguments);
         assert_eq!((run.code, run.stdout.as_str()), (2, ""), "{name}: {run}");
-        assert!(run.stderr.starts_with(wanted), "{name}: {run}");
+        assert!(run.stderr.starts_with(expected), "{name}: {run}");
     }
 }

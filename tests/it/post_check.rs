@@ -10,7 +10,7 @@ use crate::api::Api;
 use crate::support::{DUMP, Run, assert_run, copied_dump, folder, maint, maint_with};
 
 #[test]
-fn a_whole_cluster() {
+fn healthy_cluster() {
     let run = maint(&["post-check", "--from", DUMP]);
     assert_eq!(run.code, 0, "{run}");
     assert_run!("post_check_whole", run);
@@ -34,7 +34,7 @@ fn the_json_is_one_document() {
 }
 
 /// Changes a file of a copied dump.
-fn bent(file: &str, change: impl FnOnce(String) -> String) -> (tempfile::TempDir, String) {
+fn edited_dump(file: &str, change: impl FnOnce(String) -> String) -> (tempfile::TempDir, String) {
     let (folder, path) = copied_dump();
     let file = path.join(file);
     let text = std::fs::read_to_string(&file).expect("the file");
@@ -45,8 +45,8 @@ fn bent(file: &str, change: impl FnOnce(String) -> String) -> (tempfile::TempDir
 }
 
 #[test]
-fn what_is_left_after_a_power_cut_is_named_with_its_owner_and_its_end() {
-    let (_folder, path) = bent("nodes.json", |text| {
+fn reports_a_leftover_cordon_and_its_owner() {
+    let (_folder, path) = edited_dump("nodes.json", |text| {
         let mut nodes: Value = serde_json::from_str(&text).expect("JSON");
         let node = &mut nodes["items"][1];
         node["spec"]["unschedulable"] = true.into();
@@ -61,9 +61,9 @@ fn what_is_left_after_a_power_cut_is_named_with_its_owner_and_its_end() {
 }
 
 #[test]
-fn a_wait_for_replenishment_is_told_with_its_end() {
+fn reports_when_the_replenishment_wait_ends() {
     let (_folder, path) = copied_dump();
-    let bend = |file: &str, rows: &[(usize, &str, &str)]| {
+    let edit = |file: &str, rows: &[(usize, &str, &str)]| {
         let file = path.join(file);
         let text = std::fs::read_to_string(&file).expect("the file");
         let mut lines: Vec<String> = text.lines().map(str::to_owned).collect();
@@ -75,10 +75,10 @@ fn a_wait_for_replenishment_is_told_with_its_end() {
         std::fs::write(&file, lines.join("\n")).expect("written");
     };
     let degraded = r#"lastDegradedAt: "2026-11-30T00:55:00Z""#;
-    bend("volumes.longhorn.io.yaml", &[(89, r#"lastDegradedAt: """#, degraded), (94, "healthy", "degraded")]);
+    edit("volumes.longhorn.io.yaml", &[(89, r#"lastDegradedAt: """#, degraded), (94, "healthy", "degraded")]);
     let failed = r#"failedAt: "2026-11-30T00:55:00Z""#;
     let healthy = r#"healthyAt: "2026-11-12T04:05:12Z""#;
-    bend("replicas.longhorn.io.yaml", &[(158, r#"failedAt: """#, failed), (160, healthy, r#"healthyAt: """#)]);
+    edit("replicas.longhorn.io.yaml", &[(158, r#"failedAt: """#, failed), (160, healthy, r#"healthyAt: """#)]);
     let path = path.display().to_string();
     let run = maint(&["post-check", "--from", &path]);
     assert_eq!(run.code, 3, "{run}");
@@ -90,7 +90,7 @@ fn a_wait_for_replenishment_is_told_with_its_end() {
 }
 
 #[test]
-fn what_a_dump_lacks_is_unknown_and_no_verb_but_this_has_markdown() {
+fn missing_data_is_unknown_and_invalid_flags_are_rejected() {
     let (_folder, path) = copied_dump();
     std::fs::remove_file(path.join("daemonsets.yaml")).expect("it was there");
     let run = maint(&["post-check", "--from", &path.display().to_string()]);
@@ -110,7 +110,7 @@ fn what_a_dump_lacks_is_unknown_and_no_verb_but_this_has_markdown() {
 }
 
 #[test]
-fn a_cluster_in_which_nothing_can_be_proven_is_no_whole_one_and_nothing_is_written() {
+fn an_unverifiable_cluster_fails_without_writes() {
     let api = Api::new();
     let run = api.maint(&["post-check", "--timeout", "0s"]);
     assert!(run.code == 3 || run.code == 4, "{run}");
@@ -126,7 +126,7 @@ fn kubeconfig(server: &str) -> String {
     )
 }
 
-fn ask(kubeconfig: &str, settings: &str, flags: &[&str]) -> Run {
+fn post_check(kubeconfig: &str, settings: &str, flags: &[&str]) -> Run {
     let (_folder, path) = folder(&[("config", kubeconfig), ("maint.toml", settings)]);
     let (file, settings) = (format!("{path}/config"), format!("{path}/maint.toml"));
     let arguments = [&["post-check"], flags, &["--kubeconfig", &file, "--config", &settings]].concat();
@@ -134,28 +134,28 @@ fn ask(kubeconfig: &str, settings: &str, flags: &[&str]) -> Run {
 }
 
 #[test]
-fn every_api_server_that_is_known_is_tried_and_each_reason_told() {
+fn tries_every_known_api_server_and_reports_each_error() {
     // Bound and gone again: nobody listens there now.
     let closed = || TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address").to_string();
     let (first, second) = (closed(), closed());
     let settings = format!("control_plane.api_servers = {{ worker2 = \"{second}\" }}\n");
     let server = kubeconfig(&format!("https://{first}"));
-    let run = ask(&server, &settings, &["--timeout", "0s"]);
+    let run = post_check(&server, &settings, &["--timeout", "0s"]);
     assert_eq!((run.code, run.stdout.as_str()), (7, ""), "{run}");
     let lines: Vec<&str> = run.stderr.lines().collect();
-    let [wrong, helps] = lines.as_slice() else { panic!("no two lines: {run}") };
-    assert!(wrong.starts_with("error: no API server answers (") && helps.starts_with("  what helps: "), "{run}");
+    let [error, remedy] = lines.as_slice() else { panic!("no two lines: {run}") };
+    assert!(error.starts_with("error: no API server answers (") && remedy.starts_with("  what helps: "), "{run}");
     for address in [&first, &second] {
-        assert!(wrong.contains(address.as_str()), "{address}: {run}");
+        assert!(error.contains(address.as_str()), "{address}: {run}");
     }
     // It goes on trying as long as it was told to, and says so.
-    let run = ask(&server, &settings, &["--timeout", "1s"]);
+    let run = post_check(&server, &settings, &["--timeout", "1s"]);
     assert_eq!(run.code, 7, "{run}");
     assert!(run.stderr.starts_with("00:00:00 waits for an API server that answers: "), "{run}");
 }
 
 #[test]
-fn it_waits_for_an_api_server_and_an_interrupt_prints_the_last_look() {
+fn waits_for_an_api_server_and_prints_the_last_result_on_interrupt() {
     let address = TcpListener::bind("127.0.0.1:0").expect("a port").local_addr().expect("an address").to_string();
     let (_folder, path) = folder(&[("config", &kubeconfig(&format!("http://{address}")))]);
     let mut waiting = Command::new(env!("CARGO_BIN_EXE_maint"))
@@ -166,12 +166,12 @@ fn it_waits_for_an_api_server_and_an_interrupt_prints_the_last_look() {
         .stderr(Stdio::piped())
         .spawn()
         .expect("the binary runs");
-    let mut talk = BufReader::new(waiting.stderr.take().expect("its talk")).lines().map(|line| line.expect("text"));
-    let first = talk.next().expect("a line");
+    let mut stderr = BufReader::new(waiting.stderr.take().expect("its talk")).lines().map(|line| line.expect("text"));
+    let first = stderr.next().expect("a line");
     assert!(first.starts_with("00:00:00 waits for an API server that answers: "), "{first}");
     let api = Api::new();
     let output = api.with_at(&address, |_| {
-        let second = talk.next().expect("a line");
+        let second = stderr.next().expect("a line");
         let id = i32::try_from(waiting.id()).expect("a process id");
         nix::sys::signal::kill(nix::unistd::Pid::from_raw(id), nix::sys::signal::Signal::SIGINT).expect("Ctrl-C");
         (second, waiting.wait_with_output().expect("it ends"))
@@ -185,10 +185,10 @@ fn it_waits_for_an_api_server_and_an_interrupt_prints_the_last_look() {
 }
 
 #[test]
-fn what_waiting_does_not_help_is_an_error_at_once() {
+fn permanent_errors_fail_immediately() {
     let rows = [("no URL", kubeconfig("not a url")), ("rubbish", "{ clusters: [".to_owned())];
     for (row, text) in rows {
-        let run = ask(&text, "", &["--timeout", "10m"]);
+        let run = post_check(&text, "", &["--timeout", "10m"]);
         assert_eq!((run.code, run.stdout.as_str()), (1, ""), "{row}: {run}");
         assert!(run.stderr.contains("\n  what helps: "), "{row}: {run}");
     }

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use maint_core::api::record::{Maintenance, MaintenanceReport};
-use maint_core::api::{Asked, Document, Halt, Hold, Owner, Proven};
+use maint_core::api::{Document, Halt, Hold, LastQuery, Owner, VerifiedBoot};
 use maint_core::config::Settings;
-use maint_core::state::{GreenMatrix, SinceEntry, parse_api_servers};
+use maint_core::state::{HealthyMatrix, SinceEntry, parse_api_servers};
 use serde_json::{Value, json};
 
-use crate::api::{Api, RECORDS, REPORTS};
+use crate::api::{Api, MAINTENANCES, REPORTS};
 use crate::support::{Run, root};
-use crate::tidy::{files, none, text_of};
+use crate::tidy::{assert_none, files, read_text};
 
 const RELEASE: &str = "tests/fixtures/released/0.1.0";
 /// The state that `maint demo --scenario smooth --serve` ends in.
@@ -24,7 +24,7 @@ fn released(name: &str) -> Vec<PathBuf> {
 }
 
 fn objects(path: &Path) -> Vec<Value> {
-    text_of(path).lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
+    read_text(path).lines().map(|line| serde_json::from_str(line).expect("JSON")).collect()
 }
 
 fn all_objects(name: &str) -> Vec<Value> {
@@ -32,9 +32,11 @@ fn all_objects(name: &str) -> Vec<Value> {
 }
 
 /// Every field of `old` has the same value in `new`.
-fn assert_kept(old: &Value, new: &Value, path: &str) {
+fn assert_preserved(old: &Value, new: &Value, path: &str) {
     match old.as_object() {
-        Some(fields) => fields.iter().for_each(|(key, value)| assert_kept(value, &new[key], &format!("{path}.{key}"))),
+        Some(fields) => {
+            fields.iter().for_each(|(key, value)| assert_preserved(value, &new[key], &format!("{path}.{key}")))
+        }
         None => assert_eq!(old, new, "{path}"),
     }
 }
@@ -42,18 +44,22 @@ fn assert_kept(old: &Value, new: &Value, path: &str) {
 #[test]
 fn configurations_keep_their_values() {
     let as_json = |text: &str| json!(text.parse::<toml::Table>().unwrap());
-    for text in released(".toml").iter().map(|path| text_of(path)) {
-        assert_kept(&as_json(&text), &as_json(&Settings::parse(&text, "maint.toml").unwrap().to_toml().unwrap()), "");
+    for text in released(".toml").iter().map(|path| read_text(path)) {
+        assert_preserved(
+            &as_json(&text),
+            &as_json(&Settings::parse(&text, "maint.toml").unwrap().to_toml().unwrap()),
+            "",
+        );
     }
 }
 
 #[test]
 fn records_are_written_back_without_loss() {
     for old in all_objects("maintenances.jsonl") {
-        assert_kept(&old, &json!(serde_json::from_value::<Maintenance>(old.clone()).unwrap()), "");
+        assert_preserved(&old, &json!(serde_json::from_value::<Maintenance>(old.clone()).unwrap()), "");
     }
     for old in all_objects("maintenancereports.jsonl") {
-        assert_kept(&old, &json!(serde_json::from_value::<MaintenanceReport>(old.clone()).unwrap()), "");
+        assert_preserved(&old, &json!(serde_json::from_value::<MaintenanceReport>(old.clone()).unwrap()), "");
     }
 }
 
@@ -65,19 +71,19 @@ fn annotations_and_config_maps_are_written_back_without_loss() {
         for (key, text) in own.chain(object["data"].as_object().into_iter().flatten()) {
             let text = text.as_str().unwrap();
             let new = match key.as_str() {
-                "maint.dev/asked" => json!(Asked::parse(text).unwrap()),
+                "maint.dev/asked" => json!(LastQuery::parse(text).unwrap()),
                 "maint.dev/hold" => json!(Hold::parse(text).unwrap()),
                 "maint.dev/owner" => json!(Owner::parse(text).unwrap()),
-                "maint.dev/proven" => json!(Proven::parse(text).unwrap()),
+                "maint.dev/proven" => json!(VerifiedBoot::parse(text).unwrap()),
                 "api-servers" => json!(parse_api_servers(text).unwrap()),
                 "halt" => json!(Halt::parse(text).unwrap()),
-                "last-green-matrix" => json!(GreenMatrix::parse(text).unwrap()),
+                "last-green-matrix" => json!(HealthyMatrix::parse(text).unwrap()),
                 "since" => json!(SinceEntry::parse_list(text).unwrap()),
                 // A plain number.
                 "term" => continue,
                 other => panic!("{other} is not tested"),
             };
-            assert_kept(&serde_json::from_str(text).unwrap(), &new, key);
+            assert_preserved(&serde_json::from_str(text).unwrap(), &new, key);
         }
     }
 }
@@ -103,17 +109,17 @@ fn assert_fields_are_printed(outputs: &Path, maint: impl Fn(&[&str]) -> Run) {
         let released = output["fields"].as_array().expect("fields").iter().filter_map(Value::as_str);
         missing.extend(released.filter(|field| !printed.contains(*field)).map(|field| format!("{command}: {field}")));
     }
-    none(&format!("fields of {} are no longer printed", outputs.display()), &missing);
+    assert_none(&format!("fields of {} are no longer printed", outputs.display()), &missing);
 }
 
 #[test]
 fn stored_records_are_printed_with_all_released_fields() {
     for outputs in released("output.jsonl").iter().filter(|path| !path.ends_with(format!("{SERVED}/output.jsonl"))) {
         let mut api = Api::new();
-        for (path, file) in [(RECORDS, "maintenances.jsonl"), (REPORTS, "maintenancereports.jsonl")] {
+        for (path, file) in [(MAINTENANCES, "maintenances.jsonl"), (REPORTS, "maintenancereports.jsonl")] {
             let stored = objects(&outputs.with_file_name(file));
             for object in &stored {
-                api = api.answer(
+                api = api.with_response(
                     &format!("GET {path}/{}", object["metadata"]["name"].as_str().unwrap()),
                     200,
                     object.clone(),

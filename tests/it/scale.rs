@@ -12,12 +12,12 @@ use std::process::Stdio;
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant};
 
-use objects::{Cluster, VOLUMES_A_NODE, worker};
+use objects::{Cluster, VOLUMES_PER_NODE, worker};
 use server::Servers;
 
 /// How often the high-water mark of the process' memory is read, and how often at most.
-const LOOK: Duration = Duration::from_millis(5);
-const MOST_LOOKS: u32 = 60_000;
+const POLL_INTERVAL: Duration = Duration::from_millis(5);
+const MAX_POLLS: u32 = 60_000;
 
 fn nodes() -> usize {
     std::env::var("MAINT_SCALE_NODES").map_or(100, |text| text.parse().expect("a number of nodes"))
@@ -31,38 +31,38 @@ fn high_water_mark(process: u32) -> Option<usize> {
 
 /// Runs `maint check` and prints its figures once `is_right` has seen exit code and text.
 #[expect(clippy::print_stdout, reason = "figures")]
-async fn measure(name: &str, storage: bool, node: Option<String>, is_right: impl Fn(i32, &str)) {
+async fn measure(name: &str, storage: bool, node: Option<String>, verify: impl Fn(i32, &str)) {
     let folder = tempfile::tempdir().expect("a folder");
     let servers = Arc::new(Servers { cluster: Cluster::new(nodes()), storage, sent: Mutex::new((0, Instant::now())) });
     let _serving = servers.start(folder.path()).await;
     let mut command = tokio::process::Command::new(env!("CARGO_BIN_EXE_maint"));
     command.args(["check", "--kubeconfig", "kubeconfig", "--config", "maint.toml"]).args(node);
     command.env_clear().env("LANG", "C.UTF-8").current_dir(folder.path()).stdout(Stdio::piped()).kill_on_drop(true);
-    let begun = Instant::now();
+    let started = Instant::now();
     let child = command.spawn().expect("the binary runs");
     let (process, mut peak) = (child.id().expect("running"), 0);
     let mut end = std::pin::pin!(child.wait_with_output());
-    for _ in 0..MOST_LOOKS {
-        let Ok(output) = tokio::time::timeout(LOOK, &mut end).await else {
+    for _ in 0..MAX_POLLS {
+        let Ok(output) = tokio::time::timeout(POLL_INTERVAL, &mut end).await else {
             peak = high_water_mark(process).unwrap_or(peak);
             continue;
         };
         let (output, (bytes, last)) = (output.expect("its output"), *servers.sent.lock().expect("not poisoned"));
-        let (whole, after) = (begun.elapsed(), last.elapsed());
-        is_right(output.status.code().expect("not killed"), &String::from_utf8_lossy(&output.stdout));
+        let (total, after) = (started.elapsed(), last.elapsed());
+        verify(output.status.code().expect("not killed"), &String::from_utf8_lossy(&output.stdout));
         let name = format!("check.{}{name}", nodes());
-        println!("\nfigure {name}.seconds {:.2} s", whole.as_secs_f64());
+        println!("\nfigure {name}.seconds {:.2} s", total.as_secs_f64());
         println!("figure {name}.after_answers.seconds {:.2} s", after.as_secs_f64());
         println!("figure {name}.peak_mb {} MB", peak * 1024 / 1_000_000);
         println!("figure {name}.read_mb {} MB", bytes / 1_000_000);
         return;
     }
-    panic!("maint check has not ended after {:?}", begun.elapsed());
+    panic!("maint check has not ended after {:?}", started.elapsed());
 }
 
 #[tokio::test]
 async fn one_node() {
-    let (nodes, volumes) = (nodes(), nodes() * VOLUMES_A_NODE);
+    let (nodes, volumes) = (nodes(), nodes() * VOLUMES_PER_NODE);
     measure("", true, Some(worker(7)), |code, text| {
         assert_eq!(code, 0, "{text}");
         for counted in [

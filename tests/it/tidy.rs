@@ -15,20 +15,20 @@ const SOFT_CAP: usize = 400;
 const HARD_CAP: usize = 700;
 
 /// All files below a folder of the tree whose names end so.
-pub fn files(below: &str, ends: &str) -> Vec<PathBuf> {
+pub fn files(below: &str, suffix: &str) -> Vec<PathBuf> {
     let mut found = Vec::new();
-    walk(&root().join(below), ends, &mut found);
+    walk(&root().join(below), suffix, &mut found);
     found.sort();
     found
 }
 
-fn walk(folder: &Path, ends: &str, found: &mut Vec<PathBuf>) {
+fn walk(folder: &Path, suffix: &str, found: &mut Vec<PathBuf>) {
     let Ok(entries) = fs::read_dir(folder) else { return };
     for entry in entries {
         let path = entry.expect("an entry").path();
         if path.is_dir() && !path.ends_with("target") {
-            walk(&path, ends, found);
-        } else if path.to_string_lossy().ends_with(ends) {
+            walk(&path, suffix, found);
+        } else if path.to_string_lossy().ends_with(suffix) {
             found.push(path);
         }
     }
@@ -40,15 +40,15 @@ fn sources() -> Vec<PathBuf> {
     found
 }
 
-pub fn text_of(path: &Path) -> String {
+pub fn read_text(path: &Path) -> String {
     fs::read_to_string(path).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
 }
 
-pub fn shown(path: &Path) -> String {
+pub fn relative_path(path: &Path) -> String {
     path.strip_prefix(root()).unwrap_or(path).display().to_string()
 }
 
-pub fn none(what: &str, found: &[String]) {
+pub fn assert_none(what: &str, found: &[String]) {
     assert!(found.is_empty(), "{what}:\n{}", found.join("\n"));
 }
 
@@ -61,14 +61,14 @@ fn code(text: &str) -> impl Iterator<Item = (usize, &str)> {
 }
 
 #[test]
-fn every_source_begins_with_what_it_is_for() {
+fn every_source_has_a_module_header() {
     let bad: Vec<String> =
-        sources().iter().filter(|path| !text_of(path).starts_with("//! ")).map(|path| shown(path)).collect();
-    none("the first line is no `//! ` sentence", &bad);
+        sources().iter().filter(|path| !read_text(path).starts_with("//! ")).map(|path| relative_path(path)).collect();
+    assert_none("the first line is no `//! ` sentence", &bad);
 }
 
 #[test]
-fn the_pure_package_is_pure() {
+fn core_has_no_side_effects() {
     let forbidden = [
         "tokio",
         "kube::Client",
@@ -90,27 +90,27 @@ fn the_pure_package_is_pure() {
     ];
     let mut bad = Vec::new();
     for path in files("src/core", ".rs") {
-        for (line, text) in code(&text_of(&path)) {
+        for (line, text) in code(&read_text(&path)) {
             // A figure is printed by the test that measures it.
             if text.contains("println!(\"figure ") {
                 continue;
             }
             for word in forbidden.iter().filter(|word| text.contains(**word)) {
-                bad.push(format!("{}:{line}: {word}", shown(&path)));
+                bad.push(format!("{}:{line}: {word}", relative_path(&path)));
             }
         }
     }
-    none("src/core is pure", &bad);
+    assert_none("src/core is pure", &bad);
 }
 
 fn dependencies(manifest: &str) -> BTreeSet<String> {
-    let manifest: toml::Table = text_of(&root().join(manifest)).parse().expect("TOML");
+    let manifest: toml::Table = read_text(&root().join(manifest)).parse().expect("TOML");
     let tables = ["dependencies", "build-dependencies"].iter().filter_map(|table| manifest.get(*table)?.as_table());
     tables.flat_map(|table| table.keys().cloned()).collect()
 }
 
 #[test]
-fn arrows_point_from_maint_to_core() {
+fn dependencies_point_toward_core() {
     // Cargo.toml, the members it may depend on, packages it must not.
     let io = ["tokio", "kube", "kube-client", "kube-runtime", "reqwest", "hyper", "axum", "tower", "rustls"];
     let rows: &[(&str, &[&str], &[&str])] = &[
@@ -130,7 +130,7 @@ fn arrows_point_from_maint_to_core() {
 /// The top-level modules of core that a file imports outside its tests.
 fn imports(path: &Path) -> BTreeSet<String> {
     let reference = regex::Regex::new(r"\bcrate::(\w+)").expect("a pattern");
-    let text = text_of(path);
+    let text = read_text(path);
     let product = text.split("#[cfg(test)]\nmod tests {").next().unwrap_or_default();
     code(product).flat_map(|(_, line)| reference.captures_iter(line)).map(|found| found[1].to_owned()).collect()
 }
@@ -139,7 +139,7 @@ fn imports(path: &Path) -> BTreeSet<String> {
 fn the_modules_of_core_form_no_cycle() {
     let mut graph: BTreeMap<String, BTreeSet<String>> = BTreeMap::new();
     for path in files("src/core", ".rs") {
-        let name = shown(&path.with_extension(""));
+        let name = relative_path(&path.with_extension(""));
         let parts: Vec<&str> = name.split('/').skip(2).collect();
         if !parts.iter().any(|part| ["tests", "testing", "properties"].contains(part)) {
             graph
@@ -159,9 +159,9 @@ fn the_modules_of_core_form_no_cycle() {
 
 /// Wrong versions of our own rules are for the simulated cluster: nobody gets them who did not ask by name.
 #[test]
-fn no_default_and_no_image_build_has_planted_bugs() {
+fn default_and_image_builds_have_no_mutants() {
     for manifest in ["Cargo.toml", "src/core/Cargo.toml", "src/engine/Cargo.toml", "src/sim/Cargo.toml"] {
-        let text = text_of(&root().join(manifest));
+        let text = read_text(&root().join(manifest));
         let features = text.parse::<toml::Table>().expect("TOML").get("features").cloned();
         let default = features.as_ref().and_then(|features| features.get("default"));
         assert_eq!(default, None, "{manifest} has default features");
@@ -170,16 +170,16 @@ fn no_default_and_no_image_build_has_planted_bugs() {
         assert_eq!(lines, usize::from(manifest != "Cargo.toml"), "{manifest}");
     }
     for path in files("deploy", "") {
-        let asks = ["all-features", "features planted", "features=planted"];
-        let bad = text_of(&path).lines().any(|line| asks.iter().any(|one| line.contains(one)));
-        assert!(!bad, "{} may plant bugs", shown(&path));
+        let flags = ["all-features", "features planted", "features=planted"];
+        let bad = read_text(&path).lines().any(|line| flags.iter().any(|one| line.contains(one)));
+        assert!(!bad, "{} may plant bugs", relative_path(&path));
     }
-    let bugs = text_of(&root().join("src/core/planted.rs"));
+    let bugs = read_text(&root().join("src/core/mutants.rs"));
     let names = bugs.lines().filter_map(|line| line.trim().split_once(", \"")).map(|(name, _)| name);
     let names: Vec<String> = names.map(|name| format!("mutant!({name} ")).collect();
     assert!(names.len() >= 30, "{names:?}");
     let rules: Vec<String> =
-        ["src/core", "src/engine"].iter().flat_map(|below| files(below, ".rs")).map(|path| text_of(&path)).collect();
+        ["src/core", "src/engine"].iter().flat_map(|below| files(below, ".rs")).map(|path| read_text(&path)).collect();
     let unused: Vec<&String> = names.iter().filter(|name| !rules.iter().any(|text| text.contains(*name))).collect();
     assert_eq!(unused, Vec::<&String>::new(), "they are planted nowhere");
 }
@@ -188,20 +188,20 @@ fn no_default_and_no_image_build_has_planted_bugs() {
 fn files_stay_readable() {
     let mut long = Vec::new();
     for path in sources() {
-        let lines = text_of(&path).lines().count();
+        let lines = read_text(&path).lines().count();
         if lines > SOFT_CAP {
-            eprintln!("warning: {} has {lines} lines, more than {SOFT_CAP}", shown(&path));
+            eprintln!("warning: {} has {lines} lines, more than {SOFT_CAP}", relative_path(&path));
         }
         if lines > HARD_CAP {
-            long.push(format!("{} has {lines} lines, more than {HARD_CAP}", shown(&path)));
+            long.push(format!("{} has {lines} lines, more than {HARD_CAP}", relative_path(&path)));
         }
     }
-    none("split these", &long);
+    assert_none("split these", &long);
 }
 
 #[test]
 fn the_main_file_stays_small() {
-    let lines = text_of(&root().join("src/main.rs")).lines().count();
+    let lines = read_text(&root().join("src/main.rs")).lines().count();
     assert!(lines < 60, "src/main.rs has {lines} lines");
 }
 
@@ -210,20 +210,20 @@ fn no_test_is_skipped() {
     // Written apart, so that this file does not name it.
     let skip = concat!("#[", "ignore");
     let bad: Vec<String> =
-        sources().iter().filter(|path| text_of(path).contains(skip)).map(|path| shown(path)).collect();
-    none("tests that never run prove nothing", &bad);
+        sources().iter().filter(|path| read_text(path).contains(skip)).map(|path| relative_path(path)).collect();
+    assert_none("tests that never run prove nothing", &bad);
 }
 
 #[test]
-fn the_top_level_is_as_agreed() {
-    let agreed =
+fn the_top_level_has_only_expected_entries() {
+    let allowed =
         ["Cargo.lock", "Cargo.toml", "LICENSE", "README.md", "config", "deploy", "runbooks", "src", "target", "tests"];
     let bad: Vec<String> = fs::read_dir(root())
         .expect("the root")
         .map(|entry| entry.expect("an entry").file_name().into_string().expect("UTF-8"))
-        .filter(|name| !name.starts_with('.') && !agreed.contains(&name.as_str()))
+        .filter(|name| !name.starts_with('.') && !allowed.contains(&name.as_str()))
         .collect();
-    none("not agreed", &bad);
+    assert_none("not agreed", &bad);
 }
 
 const HEADINGS: [&str; 6] =
@@ -248,11 +248,11 @@ fn every_reason_has_a_runbook_with_its_headings() {
     for name in ["lost-lock", "stuck-drain", "broken-pair", "faulted-volumes-after-address-change", "inert-hpa", "halt"]
     {
         let path = root().join(format!("runbooks/operations/{name}.md"));
-        if text_of(&path).lines().filter(|line| line.starts_with("## ")).ne(HEADINGS) {
-            bad.push(format!("{} has other headings", shown(&path)));
+        if read_text(&path).lines().filter(|line| line.starts_with("## ")).ne(HEADINGS) {
+            bad.push(format!("{} has other headings", relative_path(&path)));
         }
     }
-    none("runbooks", &bad);
+    assert_none("runbooks", &bad);
     println!("figure gates.count {} gates", GATES.len());
     println!("figure reasons.count {} reasons", Reason::ALL.len());
 }
@@ -266,20 +266,20 @@ fn every_runbook_has_a_reason() {
         .filter(|name| !["README.md", "operations", "decisions", "guide", "development"].contains(&name.as_str()))
         .filter(|name| !Reason::ALL.iter().any(|reason| format!("{reason}.md") == *name))
         .collect();
-    none("runbooks without a reason", &bad);
+    assert_none("runbooks without a reason", &bad);
 }
 
 #[test]
-fn the_index_of_runbooks_is_the_generated_one() {
+fn the_runbook_index_is_up_to_date() {
     let mut text = String::from(
         "# Runbooks\n\nOne for each reason that maint gives, by the gate that gives it; `maint explain REASON` prints it.\n\
          Generated from the gate table by `MAINT_BLESS=1 cargo test --test it tidy`.\n",
     );
-    let mut told = BTreeSet::new();
+    let mut listed = BTreeSet::new();
     let mut section = |title: &str, reasons: &[Reason]| {
         text.push_str(&format!("\n## {title}\n\n"));
         for reason in reasons {
-            told.insert(*reason);
+            listed.insert(*reason);
             text.push_str(&format!("- [{reason}]({reason}.md): {}\n", meaning(*reason)));
         }
     };
@@ -288,7 +288,7 @@ fn the_index_of_runbooks_is_the_generated_one() {
         section(gate.id.as_str(), gate.reasons);
     }
     section("Custom gates", maint_core::gates::custom::REASONS);
-    let rest: Vec<Reason> = Reason::ALL.iter().copied().filter(|reason| !told.contains(reason)).collect();
+    let rest: Vec<Reason> = Reason::ALL.iter().copied().filter(|reason| !listed.contains(reason)).collect();
     if !rest.is_empty() {
         text.push_str("\n## Runs\n\n");
         for reason in rest {
@@ -302,13 +302,13 @@ fn the_index_of_runbooks_is_the_generated_one() {
         }
         text.push_str(&format!("\n## {title}\n\n"));
         for path in found {
-            let document = text_of(&path);
+            let document = read_text(&path);
             let heading = document.lines().next().unwrap_or_default().trim_start_matches("# ");
             let name = path.file_name().expect("a name").to_string_lossy().into_owned();
             text.push_str(&format!("- [{heading}]({folder}/{name})\n"));
         }
     }
-    same_or_bless(&root().join("runbooks/README.md"), &text);
+    assert_or_bless(&root().join("runbooks/README.md"), &text);
 }
 
 /// The first sentence of a runbook's Meaning.
@@ -339,7 +339,7 @@ fn the_guide_shows_the_real_output() {
     ];
     for (page, name, text) in blocks {
         let path = root().join(format!("runbooks/guide/{page}.md"));
-        same_or_bless(&path, &fill(&text_of(&path), name, &text));
+        assert_or_bless(&path, &fill(&read_text(&path), name, &text));
     }
 }
 
@@ -360,45 +360,45 @@ fn dump_line() -> String {
 }
 
 #[test]
-fn links_of_every_page_lead_somewhere() {
+fn relative_links_resolve() {
     let pages = files("", ".md");
     assert!(pages.len() > 60, "found only {} pages", pages.len());
     let mut bad = Vec::new();
     for page in pages {
-        let text = text_of(&page);
+        let text = read_text(&page);
         let folder = page.parent().expect("a folder");
         let links = text.split("](").skip(1).filter_map(|rest| rest.split([')', '#', ' ']).next());
         for link in links.filter(|link| !link.is_empty() && !link.starts_with("http")) {
             if !folder.join(link).exists() {
-                bad.push(format!("{}: {link}", shown(&page)));
+                bad.push(format!("{}: {link}", relative_path(&page)));
             }
         }
     }
-    none("links to nothing", &bad);
+    assert_none("links to nothing", &bad);
 }
 
 #[test]
-fn every_decision_has_a_number_of_its_own_and_no_number_is_left_out() {
+fn decisions_are_numbered_consecutively() {
     let mut bad = Vec::new();
     for (index, path) in files("runbooks/decisions", ".md").iter().enumerate() {
         let name = path.file_name().expect("a name").to_string_lossy().into_owned();
-        let wanted = format!("{:04}", index + 1);
-        if name.split('-').next() != Some(wanted.as_str()) {
-            bad.push(format!("{name} comes where {wanted} is wanted"));
+        let expected = format!("{:04}", index + 1);
+        if name.split('-').next() != Some(expected.as_str()) {
+            bad.push(format!("{name} comes where {expected} is wanted"));
         }
-        let heading = text_of(path).lines().next().unwrap_or_default().to_owned();
+        let heading = read_text(path).lines().next().unwrap_or_default().to_owned();
         if !heading.starts_with(&format!("# {}", name.split('-').next().unwrap_or_default())) {
             bad.push(format!("{name} has the heading `{heading}`"));
         }
     }
-    none("decisions", &bad);
+    assert_none("decisions", &bad);
     // What a page calls `decision NNNN` is there.
-    let known: Vec<String> = files("runbooks/decisions", ".md").iter().map(|path| shown(path)).collect();
+    let known: Vec<String> = files("runbooks/decisions", ".md").iter().map(|path| relative_path(path)).collect();
     for page in files("", ".md") {
-        for rest in text_of(&page).split("decision ").skip(1) {
+        for rest in read_text(&page).split("decision ").skip(1) {
             let number: String = rest.chars().take_while(char::is_ascii_digit).collect();
             let there = known.iter().any(|path| path.contains(&format!("/{number}-")));
-            assert!(number.len() != 4 || there, "{} names decision {number}", shown(&page));
+            assert!(number.len() != 4 || there, "{} names decision {number}", relative_path(&page));
         }
     }
 }
@@ -411,14 +411,14 @@ fn fill(document: &str, name: &str, text: &str) -> String {
     format!("{before}{begin}{text}{end}{after}")
 }
 
-pub fn same_or_bless(path: &Path, wanted: &str) {
+pub fn assert_or_bless(path: &Path, expected: &str) {
     let found = fs::read_to_string(path).unwrap_or_default();
-    if found == wanted {
+    if found == expected {
         return;
     }
     if std::env::var_os("MAINT_BLESS").is_some() {
-        fs::write(path, wanted).expect("written");
+        fs::write(path, expected).expect("written");
         return;
     }
-    panic!("{} differs from what is generated; MAINT_BLESS=1 writes it. Wanted:\n{wanted}", shown(path));
+    panic!("{} differs from what is generated; MAINT_BLESS=1 writes it. Wanted:\n{expected}", relative_path(path));
 }

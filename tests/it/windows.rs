@@ -43,7 +43,7 @@ fn as_json() {
 }
 
 #[test]
-fn now_is_now() {
+fn defaults_to_the_system_clock() {
     let run = maint(&["windows"]);
     assert_eq!(run.code, 0, "{run}");
     assert!(run.stdout.contains("(clock of this machine)\n"), "{run}");

@@ -53,12 +53,12 @@ impl Canary {
                 .with_context(|| format!("cannot write {}", path.display()))?;
         }
         match common.output {
-            Output::Text => terminal::data(&format!("{}: {result}\n", if passed { "PASSED" } else { "FAILED" }))?,
+            Output::Text => terminal::stdout(&format!("{}: {result}\n", if passed { "PASSED" } else { "FAILED" }))?,
             Output::Json => terminal::json(&json!({
                 "apiVersion": names::OUTPUT_API_VERSION, "kind": "CanaryResult", "passed": passed, "result": result,
             }))?,
         }
-        Ok(if passed { Exit::Fine } else { Exit::Blocked })
+        Ok(if passed { Exit::Success } else { Exit::Blocked })
     }
 }
 

@@ -6,11 +6,11 @@ use clap::Args;
 use maint_core::api::{Finding, Moment, SourceId, Trigger, UnknownName};
 use maint_core::config::{Scope, Settings};
 use maint_core::facts::{Facts, Item, Observation};
-use maint_core::gates::{Survey, sources_of};
-use maint_core::state::{Since, since_of_wish};
+use maint_core::gates::{BatchEvaluation, sources_of};
+use maint_core::state::{FindingTimes, fill_since_from_request};
 
 use crate::cli::input::{Gathered, Input, machine_clock};
-use crate::cli::output::{self, CheckReport, Question};
+use crate::cli::output::{self, CheckParameters, CheckReport};
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `check`.
@@ -38,38 +38,38 @@ impl Check {
         let scope = Scope::find(&settings, &self.scope).map_err(|unknown| Failure::usage(unknown.to_string()))?;
         let sources = sources_of(self.moment, &settings);
         let mut gathered = self.input.gather(common, &settings, sources, self.node.as_deref()).await?;
-        let report = self.judge(&mut gathered, &settings, &scope)?;
+        let report = self.evaluate(&mut gathered, &settings, &scope)?;
         match common.output {
-            Output::Text => terminal::data(&output::check(&report, common.paint()))?,
+            Output::Text => terminal::stdout(&output::check(&report, common.style()))?,
             Output::Json => terminal::json(&report)?,
         }
         Ok(report.verdict.into())
     }
 
-    fn judge(&self, gathered: &mut Gathered, settings: &Settings, scope: &Scope) -> anyhow::Result<CheckReport> {
+    fn evaluate(&self, gathered: &mut Gathered, settings: &Settings, scope: &Scope) -> anyhow::Result<CheckReport> {
         let Gathered { facts, now, origin } = gathered;
         let trigger = if self.manual { Trigger::Manual } else { Trigger::Unattended };
-        let since = Since::of(facts, settings);
+        let since = FindingTimes::of(facts, settings);
         let nodes = targets(facts, self.node.as_deref())?;
-        let survey = Survey { settings, scope, moment: self.moment, trigger, now: *now };
-        let findings = survey.answers(facts, &nodes);
-        let mut answers: Vec<(String, Vec<Finding>)> = nodes.into_iter().zip(findings).collect();
-        let waiting = facts.maintenances.good().filter(|wish| !wish.waits_since.is_empty());
-        let wishes: BTreeMap<_, _> = waiting.map(|wish| (wish.node_name.as_str(), wish)).collect();
-        for (node, findings) in &mut answers {
+        let survey = BatchEvaluation { settings, scope, moment: self.moment, trigger, now: *now };
+        let findings = survey.findings(facts, &nodes);
+        let mut results: Vec<(String, Vec<Finding>)> = nodes.into_iter().zip(findings).collect();
+        let waiting = facts.maintenances.good().filter(|request| !request.waits_since.is_empty());
+        let requests: BTreeMap<_, _> = waiting.map(|request| (request.node_name.as_str(), request)).collect();
+        for (node, findings) in &mut results {
             since.fill(findings);
-            if let Some(wish) = wishes.get(node.as_str()) {
-                since_of_wish(wish, findings);
+            if let Some(request) = requests.get(node.as_str()) {
+                fill_since_from_request(request, findings);
             }
         }
-        let question = Question {
+        let params = CheckParameters {
             scope: scope.name.clone(),
             strategy: scope.strategy,
             strategy_reason: scope.strategy_reason().to_owned(),
             moment: self.moment,
             trigger,
         };
-        Ok(CheckReport::new(machine_clock(), *now, origin.clone(), question, answers, &not_asked(facts)))
+        Ok(CheckReport::new(machine_clock(), *now, origin.clone(), params, results, &unread_sources(facts)))
     }
 }
 
@@ -103,7 +103,7 @@ fn node_name(item: &Item<maint_core::facts::Node>) -> Option<String> {
 }
 
 /// What this input cannot answer.
-pub fn not_asked(facts: &Facts) -> Vec<SourceId> {
+pub fn unread_sources(facts: &Facts) -> Vec<SourceId> {
     let mut sources = Vec::new();
     if matches!(facts.api_servers, Observation::NotAsked) {
         sources.push(SourceId::ApiServers);

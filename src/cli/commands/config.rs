@@ -31,10 +31,10 @@ impl Config {
                     return Err(Failure::usage("no file to check: name one, or set --config or MAINT_CONFIG").into());
                 };
                 for warning in read(path, common)?.warnings() {
-                    terminal::talk(&format!("warning: {warning}\n"))?;
+                    terminal::stderr(&format!("warning: {warning}\n"))?;
                 }
                 match common.output {
-                    Output::Text => terminal::data(&format!("{} is fine\n", path.display()))?,
+                    Output::Text => terminal::stdout(&format!("{} is fine\n", path.display()))?,
                     Output::Json => {
                         let (api_version, file) = (names::OUTPUT_API_VERSION, path.display().to_string());
                         terminal::json(
@@ -46,7 +46,7 @@ impl Config {
             Self::Show => {
                 let settings = common.settings()?;
                 match common.output {
-                    Output::Text => terminal::data(&settings.to_toml()?)?,
+                    Output::Text => terminal::stdout(&settings.to_toml()?)?,
                     Output::Json => {
                         let api_version = names::OUTPUT_API_VERSION;
                         terminal::json(&json!({"apiVersion": api_version, "kind": "Settings", "settings": settings}))?;
@@ -54,7 +54,7 @@ impl Config {
                 }
             }
         }
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 }
 
@@ -62,5 +62,5 @@ impl Config {
 pub fn read(path: &Path, common: &Common) -> anyhow::Result<Settings> {
     let text = std::fs::read_to_string(path).with_context(|| format!("{}: cannot be read", path.display()))?;
     Settings::parse_with(&text, &path.display().to_string(), &maint_engine::cel::check)
-        .map_err(|errors| anyhow::anyhow!("{}", errors.render(common.colours_talk())))
+        .map_err(|errors| anyhow::anyhow!("{}", errors.render(common.colors_stderr())))
 }

@@ -18,10 +18,10 @@ pub fn run(common: &Common) -> anyhow::Result<Exit> {
                 text.push_str("---\n");
                 text.push_str(&serde_saphyr::to_string(crd)?);
             }
-            terminal::data(&text)?;
+            terminal::stdout(&text)?;
         }
         // kubectl applies a List like its items, which plain documents of maint.dev/v1 would not be.
         Output::Json => terminal::json(&json!({"apiVersion": "v1", "kind": "List", "items": crds}))?,
     }
-    Ok(Exit::Fine)
+    Ok(Exit::Success)
 }

@@ -14,9 +14,9 @@ use maint_core::api::names;
 use maint_core::jiff::Timestamp;
 use maint_engine::client::install_crypto_provider;
 use maint_engine::runtime::Clock;
-use maint_sim::demo::door::Door;
+use maint_sim::demo::listeners::Listeners;
 use maint_sim::demo::pace::Pace;
-use maint_sim::demo::{self, Demo as Night, Outcome, STORIES, Story};
+use maint_sim::demo::{self, DEMO_SCENARIOS, Demo as Night, DemoScenario, Outcome};
 use serde_json::json;
 
 use crate::cli::interrupt::Interrupts;
@@ -25,20 +25,20 @@ use files::Files;
 use screen::Screen;
 
 /// Seconds of the night in one second. The first story lasts 22 minutes: half a minute then.
-const SPEED: &str = "45";
+const DEFAULT_SPEED: &str = "45";
 /// Half as fast as life, and as fast as any machine can.
-const SPEEDS: (f64, f64) = (0.5, 100_000.0);
+const SPEED_RANGE: (f64, f64) = (0.5, 100_000.0);
 
 /// Arguments of `demo`.
 #[derive(Debug, Args)]
-#[command(after_long_help = stories())]
+#[command(after_long_help = scenario_help())]
 pub struct Demo {
     /// Which night; --help lists them
-    #[arg(long, value_name = "NAME", default_value = STORIES[0].name, hide_possible_values = true,
-        value_parser = PossibleValuesParser::new(STORIES.iter().map(|story| story.name)))]
+    #[arg(long, value_name = "NAME", default_value = DEMO_SCENARIOS[0].name, hide_possible_values = true,
+        value_parser = PossibleValuesParser::new(DEMO_SCENARIOS.iter().map(|story| story.name)))]
     scenario: String,
     /// Seconds of the night in one second, 0.5 to 100000
-    #[arg(long, value_name = "FACTOR", default_value = SPEED, value_parser = speed)]
+    #[arg(long, value_name = "FACTOR", default_value = DEFAULT_SPEED, value_parser = parse_speed)]
     speed: f64,
     /// Open the cluster to kubectl and maint, and keep it until Ctrl-C. Its night ends now instead of beginning at two
     #[arg(long)]
@@ -46,8 +46,8 @@ pub struct Demo {
 }
 
 /// A speed that makes sense.
-fn speed(text: &str) -> Result<f64, String> {
-    let (least, most) = SPEEDS;
+fn parse_speed(text: &str) -> Result<f64, String> {
+    let (least, most) = SPEED_RANGE;
     match text.parse::<f64>() {
         Ok(speed) if (least..=most).contains(&speed) => Ok(speed),
         _ => Err(format!("wanted a number from {least} to {most}")),
@@ -55,11 +55,11 @@ fn speed(text: &str) -> Result<f64, String> {
 }
 
 /// The list of nights below `--help`.
-fn stories() -> String {
-    let width = STORIES.iter().map(|story| story.name.len()).max().unwrap_or_default();
+fn scenario_help() -> String {
+    let width = DEMO_SCENARIOS.iter().map(|scenario| scenario.name.len()).max().unwrap_or_default();
     let mut text = "Scenarios:\n".to_owned();
-    for story in STORIES {
-        let _ = writeln!(text, "  {:width$}  {}", story.name, story.about);
+    for scenario in DEMO_SCENARIOS {
+        let _ = writeln!(text, "  {:width$}  {}", scenario.name, scenario.summary);
     }
     text
 }
@@ -71,27 +71,27 @@ impl Demo {
     /// If it does not.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         install_crypto_provider();
-        let story = Story::named(&self.scenario).context("a scenario that clap knows is one")?;
+        let scenario = DemoScenario::named(&self.scenario).context("a scenario that clap knows is one")?;
         let now = Clock::real().now();
-        let begin = if self.serve { whole_minute(now - story.lasts()) } else { last_two_o_clock(now) };
+        let start = if self.serve { truncate_to_minute(now - scenario.max_duration()) } else { last_two_o_clock(now) };
         let pace = Pace::Speed(self.speed);
-        let door = if self.serve { Some(Door::new()?) } else { None };
+        let listener = if self.serve { Some(Listeners::new()?) } else { None };
         let mut screen = Screen::new(common);
         // Its time is its own, and so is its thread.
-        let played = tokio::task::spawn_blocking(move || -> anyhow::Result<Outcome> {
+        let task = tokio::task::spawn_blocking(move || -> anyhow::Result<Outcome> {
             let runtime = demo::runtime().context("a runtime for the night cannot be had")?;
             let outcome = runtime.block_on(async {
-                let night = Night::new(story, begin, pace, door.as_ref());
-                screen.opening(story, begin)?;
-                let _files = match &door {
-                    Some(door) => Some(screen.invite(Files::write(door, night.settings())?)?),
+                let simulation = Night::new(scenario, start, pace, listener.as_ref());
+                screen.print_intro(scenario, start)?;
+                let _files = match &listener {
+                    Some(listener) => Some(screen.print_access(Files::write(listener, simulation.settings())?)?),
                     None => None,
                 };
                 let mut interrupts = Interrupts::listen()?;
                 tokio::select! {
                     biased;
                     // A Ctrl-C after the story ends the stay, and the story has come out already.
-                    outcome = night.play(&mut screen) => Ok::<_, anyhow::Error>(Some(outcome?)),
+                    outcome = simulation.run(&mut screen) => Ok::<_, anyhow::Error>(Some(outcome?)),
                     () = interrupts.next() => Ok(None),
                 }
             })?;
@@ -99,27 +99,27 @@ impl Demo {
             let failure = || Failure { exit: Exit::Interrupted, text: "interrupted: the night is not over".to_owned() };
             Ok(outcome.ok_or_else(failure)?)
         });
-        let outcome = played.await??;
-        conclude(common, story, &outcome)
+        let outcome = task.await??;
+        conclude(common, scenario, &outcome)
     }
 }
 
 /// Tells the document where one is wanted, and what is not as it must be.
-fn conclude(common: &Common, story: &Story, outcome: &Outcome) -> anyhow::Result<Exit> {
+fn conclude(common: &Common, scenario: &DemoScenario, outcome: &Outcome) -> anyhow::Result<Exit> {
     if common.output == Output::Json {
         terminal::json(&json!({
             "apiVersion": names::OUTPUT_API_VERSION,
             "kind": "Demo",
-            "scenario": story.name,
+            "scenario": scenario.name,
             "endedAsItShould": outcome.differences.is_empty(),
             "differences": outcome.differences,
             "report": outcome.report,
         }))?;
     }
     if outcome.differences.is_empty() {
-        return Ok(Exit::Fine);
+        return Ok(Exit::Success);
     }
-    let mut text = format!("the night did not end as scenario `{}` must:", story.name);
+    let mut text = format!("the night did not end as scenario `{}` must:", scenario.name);
     for difference in &outcome.differences {
         let _ = write!(text, "\n  {difference}");
     }
@@ -127,7 +127,7 @@ fn conclude(common: &Common, story: &Story, outcome: &Outcome) -> anyhow::Result
 }
 
 /// Without its seconds.
-fn whole_minute(at: Timestamp) -> Timestamp {
+fn truncate_to_minute(at: Timestamp) -> Timestamp {
     Timestamp::from_second(at.as_second().div_euclid(60) * 60).unwrap_or(at)
 }
 
@@ -143,21 +143,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_night_begins_at_two() {
+    fn the_scenario_starts_at_the_last_0200_utc() {
         let at = |text: &str| text.parse::<Timestamp>().expect("a time");
         let rows = [
             ("2026-11-30T14:37:12.5Z", "2026-11-30T02:00:00Z"),
             ("2026-11-30T02:00:00Z", "2026-11-30T02:00:00Z"),
             ("2026-11-30T01:59:59Z", "2026-11-29T02:00:00Z"),
         ];
-        for (now, wanted) in rows {
-            assert_eq!(last_two_o_clock(at(now)), at(wanted), "{now}");
+        for (now, expected) in rows {
+            assert_eq!(last_two_o_clock(at(now)), at(expected), "{now}");
         }
     }
 
     #[test]
-    fn only_a_speed_that_makes_sense_is_taken() {
-        for (text, fine) in [
+    fn validates_the_speed() {
+        for (text, valid) in [
             ("45", true),
             ("0.5", true),
             ("100000", true),
@@ -166,14 +166,17 @@ mod tests {
             ("NaN", false),
             ("fast", false),
         ] {
-            assert_eq!(speed(text).is_ok(), fine, "{text}");
+            assert_eq!(parse_speed(text).is_ok(), valid, "{text}");
         }
-        assert!(speed(SPEED).is_ok());
+        assert!(parse_speed(DEFAULT_SPEED).is_ok());
     }
 
     #[test]
-    fn the_help_lists_every_night() {
-        let text = stories();
-        assert!(STORIES.iter().all(|story| text.contains(story.name) && text.contains(story.about)), "{text}");
+    fn the_help_lists_every_scenario() {
+        let text = scenario_help();
+        assert!(
+            DEMO_SCENARIOS.iter().all(|scenario| text.contains(scenario.name) && text.contains(scenario.summary)),
+            "{text}"
+        );
     }
 }

@@ -43,15 +43,15 @@ impl Doctor {
                 dry_runs.push((pod, result));
             }
         }
-        let answers = doctor::examine(&Question {
+        let results = doctor::examine(&Question {
             facts: &gathered.facts,
             settings: &settings,
             dry_runs: &dry_runs,
             now: gathered.now,
         });
-        let report = DoctorReport::new(machine_clock(), gathered.now, gathered.origin, answers);
+        let report = DoctorReport::new(machine_clock(), gathered.now, gathered.origin, results);
         match common.output {
-            Output::Text => terminal::data(&output::doctor(&report, common.paint()))?,
+            Output::Text => terminal::stdout(&output::doctor(&report, common.style()))?,
             Output::Json => terminal::json(&report)?,
         }
         Ok(report.verdict.into())

@@ -4,12 +4,12 @@ use std::fmt::Write as _;
 
 use clap::Args;
 use maint_core::api::record::Maintenance;
-use maint_core::api::{Document as _, Halt as HaltDocument, Phase, SourceId, is_over, names};
+use maint_core::api::{Document as _, Halt as HaltDocument, Phase, SourceId, is_expired, names};
 use maint_core::facts::Observation;
 use maint_core::jiff::Timestamp;
 use serde_json::json;
 
-use crate::cli::cluster::{Right, Session, Who, explain, is_before_commit, name_and_phase};
+use crate::cli::cluster::{Permission, Requester, Session, explain, is_before_commit, name_and_phase};
 use crate::cli::time::Until;
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
@@ -23,11 +23,11 @@ pub struct Halt {
     #[arg(long, value_name = "WHEN")]
     until: Option<Until>,
     #[command(flatten)]
-    who: Who,
+    who: Requester,
 }
 
 /// The halt that is in the cluster.
-enum Present {
+enum HaltState {
     /// None, or one that is over.
     None,
     /// This one.
@@ -51,25 +51,25 @@ impl Halt {
         let session = Session::open(common).await?;
         let since = session.now();
         let until = self.until.map(|until| until.instant(since)).transpose().map_err(Failure::usage)?;
-        let before = present(&session).await;
+        let before = current_halt(&session).await;
         let halt = HaltDocument { by, reason: self.reason.clone(), since, until };
         write(&session, Some(&halt)).await?;
-        if let Present::Halt(old) = before {
-            terminal::talk(&format!("it replaces the halt of {} since {}: {}\n", old.by, old.since, old.reason))?;
+        if let HaltState::Halt(old) = before {
+            terminal::stderr(&format!("it replaces the halt of {} since {}: {}\n", old.by, old.since, old.reason))?;
         }
         // It is halted whatever the records say; they only tell what waits.
         let records = session.list(false).await;
         match common.output {
-            Output::Text => terminal::data(&halted(&halt, records.as_deref().ok()))?,
+            Output::Text => terminal::stdout(&describe_halt(&halt, records.as_deref().ok()))?,
             Output::Json => terminal::json(&json!({
                 "apiVersion": names::OUTPUT_API_VERSION, "kind": "Halt", "halt": halt,
                 "waits": records.as_deref().unwrap_or_default().iter().map(name_and_phase).collect::<Vec<_>>(),
             }))?,
         }
         if let Err(error) = records {
-            terminal::talk(&format!("halted; which runs wait could not be read: {error}\n"))?;
+            terminal::stderr(&format!("halted; which runs wait could not be read: {error}\n"))?;
         }
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 }
 
@@ -79,24 +79,24 @@ impl Halt {
 /// If the API server does not take it.
 pub async fn unhalt(common: &Common) -> anyhow::Result<Exit> {
     let session = Session::open(common).await?;
-    let before = present(&session).await;
+    let before = current_halt(&session).await;
     write(&session, None).await?;
     let (was, text) = match before {
-        Present::None => (None, "nothing was halted\n".to_owned()),
-        Present::Halt(halt) => {
+        HaltState::None => (None, "nothing was halted\n".to_owned()),
+        HaltState::Halt(halt) => {
             let text = format!("goes on; it was halted by {} since {}: {}\n", halt.by, halt.since, halt.reason);
             (Some(halt), text)
         }
-        Present::Unreadable => (None, "goes on; the halt could not be read, and is gone\n".to_owned()),
-        Present::Unknown => (None, "goes on; whether it was halted could not be read\n".to_owned()),
+        HaltState::Unreadable => (None, "goes on; the halt could not be read, and is gone\n".to_owned()),
+        HaltState::Unknown => (None, "goes on; whether it was halted could not be read\n".to_owned()),
     };
     match common.output {
-        Output::Text => terminal::data(&text)?,
+        Output::Text => terminal::stdout(&text)?,
         Output::Json => terminal::json(&json!({
             "apiVersion": names::OUTPUT_API_VERSION, "kind": "Halt", "halt": null, "was": was,
         }))?,
     }
-    Ok(Exit::Fine)
+    Ok(Exit::Success)
 }
 
 async fn write(session: &Session, halt: Option<&HaltDocument>) -> anyhow::Result<()> {
@@ -107,36 +107,36 @@ async fn write(session: &Session, halt: Option<&HaltDocument>) -> anyhow::Result
             "namespace {} is not there: {detail}\n  what helps: -n NAME names maint's own",
             session.settings.namespace
         ),
-        error => explain(error, Right::HALT),
+        error => explain(error, Permission::HALT),
     })
 }
 
-async fn present(session: &Session) -> Present {
+async fn current_halt(session: &Session) -> HaltState {
     let facts = session.facts(&[SourceId::ConfigMaps]).await;
     if !matches!(facts.config_maps, Observation::Known { .. }) {
-        return Present::Unknown;
+        return HaltState::Unknown;
     }
     let map = facts.config_maps.good().find(|map| map.metadata.name == names::CONTROL_CONFIG_MAP);
     match map.and_then(|map| map.data.get(names::CONTROL_HALT_KEY)).map(|text| HaltDocument::parse(text)) {
-        None => Present::None,
-        Some(Ok(halt)) if is_over(halt.until, session.now()) => Present::None,
-        Some(Ok(halt)) => Present::Halt(halt),
-        Some(Err(_)) => Present::Unreadable,
+        None => HaltState::None,
+        Some(Ok(halt)) if is_expired(halt.until, session.now()) => HaltState::None,
+        Some(Ok(halt)) => HaltState::Halt(halt),
+        Some(Err(_)) => HaltState::Unreadable,
     }
 }
 
 /// What waits now.
-fn halted(halt: &HaltDocument, records: Option<&[Maintenance]>) -> String {
+fn describe_halt(halt: &HaltDocument, records: Option<&[Maintenance]>) -> String {
     let end = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until: Timestamp| format!("until {until}"));
     let mut text = format!("halted {end}: nothing starts, no pod is evicted, no reboot is released\n");
     for record in records.into_iter().flatten() {
-        let _ = writeln!(text, "  {}: {}", name_and_phase(record), waits(record.phase()));
+        let _ = writeln!(text, "  {}: {}", name_and_phase(record), halt_effect(record.phase()));
     }
     text
 }
 
 /// What a halt means to a run in this phase.
-const fn waits(phase: Phase) -> &'static str {
+const fn halt_effect(phase: Phase) -> &'static str {
     match phase {
         Phase::Pending => "does not start",
         phase if is_before_commit(phase) => {
@@ -155,7 +155,7 @@ mod tests {
     use maint_core::api::record::{MaintenanceSpec, MaintenanceStatus};
 
     #[test]
-    fn a_halt_says_what_waits() {
+    fn describes_the_effect_on_each_run() {
         let record = |name: &str, phase: &str| {
             let mut record = Maintenance::new(name, MaintenanceSpec::default());
             record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
@@ -164,15 +164,15 @@ mod tests {
         let since: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
         let halt = HaltDocument { by: "anna".into(), reason: "disk".into(), since, until: None };
         let records = [record("a", "Pending"), record("b", "Draining"), record("c", "Returning"), record("d", "Held")];
-        let wanted = "\
+        let expected = "\
 halted until `maint unhalt`: nothing starts, no pod is evicted, no reboot is released
   a (Pending): does not start
   b (Draining): its node stays as it is, cordoned; `maint cancel` puts it back after unhalt
   c (Returning): is committed: it only observes, and its cordon stays
   d (Held): stays held, and does not go on by itself
 ";
-        assert_eq!(halted(&halt, Some(&records)), wanted);
+        assert_eq!(describe_halt(&halt, Some(&records)), expected);
         let until = HaltDocument { until: Some(since), ..halt };
-        assert!(halted(&until, None).starts_with("halted until 2026-11-30T01:00:00Z: "));
+        assert!(describe_halt(&until, None).starts_with("halted until 2026-11-30T01:00:00Z: "));
     }
 }

@@ -2,7 +2,7 @@
 
 use clap::Args;
 
-use crate::cli::cluster::{Session, tell_left_out};
+use crate::cli::cluster::{Session, warn_skipped};
 use crate::cli::{Common, Exit, Output, output, terminal};
 
 /// Arguments of `history`.
@@ -23,13 +23,13 @@ impl History {
     /// If the records cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
-        let (records, odd) = session.all().await?;
+        let (records, malformed) = session.all().await?;
         let history = output::History::new(&records, self.node.as_deref(), self.limit, session.now());
         match common.output {
-            Output::Text => terminal::data(&output::history(&history))?,
+            Output::Text => terminal::stdout(&output::history(&history))?,
             Output::Json => terminal::json(&history)?,
         }
-        tell_left_out(&odd)?;
-        Ok(if odd.is_empty() { Exit::Fine } else { Exit::Unknown })
+        warn_skipped(&malformed)?;
+        Ok(if malformed.is_empty() { Exit::Success } else { Exit::Unknown })
     }
 }

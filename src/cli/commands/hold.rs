@@ -9,7 +9,7 @@ use maint_core::facts::Node;
 use maint_engine::execute::WriteError;
 use serde_json::json;
 
-use crate::cli::cluster::{Right, Session, Who, explain, is_before_commit, name_and_phase, not_now};
+use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, is_before_commit, name_and_phase};
 use crate::cli::time::Until;
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
@@ -25,7 +25,7 @@ pub struct Hold {
     #[arg(long, value_name = "WHEN")]
     until: Option<Until>,
     #[command(flatten)]
-    who: Who,
+    who: Requester,
 }
 
 /// Arguments of `release`.
@@ -50,21 +50,21 @@ impl Hold {
         let node = session.node(&self.node).await?;
         let hold = HoldDocument { by, reason: self.reason.clone(), until };
         write(&session, &self.node, Some(&hold)).await?;
-        if let Some(Ok(old)) = present(&node) {
-            terminal::talk(&format!("it replaces the hold of {}: {}\n", old.by, old.reason))?;
+        if let Some(Ok(old)) = current_hold(&node) {
+            terminal::stderr(&format!("it replaces the hold of {}: {}\n", old.by, old.reason))?;
         }
         let records = session.active_of(&self.node).await;
         match common.output {
-            Output::Text => terminal::data(&held(&self.node, &hold, records.as_deref().ok()))?,
+            Output::Text => terminal::stdout(&describe_hold(&self.node, &hold, records.as_deref().ok()))?,
             Output::Json => terminal::json(&json!({
                 "apiVersion": names::OUTPUT_API_VERSION, "kind": "Hold", "node": self.node, "hold": hold,
                 "waits": records.as_deref().unwrap_or_default().iter().map(name_and_phase).collect::<Vec<_>>(),
             }))?,
         }
         if let Err(error) = records {
-            terminal::talk(&format!("on hold; which runs that stops could not be read: {error}\n"))?;
+            terminal::stderr(&format!("on hold; which runs that stops could not be read: {error}\n"))?;
         }
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 }
 
@@ -78,7 +78,7 @@ impl Release {
         let node = session.node(&self.node).await?;
         write(&session, &self.node, None).await?;
         let name = &self.node;
-        let (was, text) = match present(&node) {
+        let (was, text) = match current_hold(&node) {
             None => (None, format!("{name} was not on hold\n")),
             Some(Ok(hold)) => {
                 let text = format!("{name} is released; it was held by {}: {}\n", hold.by, hold.reason);
@@ -87,44 +87,44 @@ impl Release {
             Some(Err(())) => (None, format!("{name} is released; its hold could not be read, and is gone\n")),
         };
         match common.output {
-            Output::Text => terminal::data(&text)?,
+            Output::Text => terminal::stdout(&text)?,
             Output::Json => terminal::json(&json!({
                 "apiVersion": names::OUTPUT_API_VERSION, "kind": "Hold", "node": name, "hold": null, "was": was,
             }))?,
         }
         if node.is_cordoned() {
-            terminal::talk(&format!("{name} is cordoned; maint status says by whom\n"))?;
+            terminal::stderr(&format!("{name} is cordoned; maint status says by whom\n"))?;
         }
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 }
 
 async fn write(session: &Session, node: &str, hold: Option<&HoldDocument>) -> anyhow::Result<()> {
     let document = hold.map(serde_json::to_value).transpose()?;
     session.requests.hold(node, document.as_ref()).await.map_err(|error| match error {
-        WriteError::NotFound(_) => not_now(format!("node {node} is gone")),
-        error => explain(error, Right::HOLD),
+        WriteError::NotFound(_) => conflict(format!("node {node} is gone")),
+        error => explain(error, Permission::HOLD),
     })
 }
 
 /// The hold on a node: none, one that can be read, or one that cannot.
-fn present(node: &Node) -> Option<Result<HoldDocument, ()>> {
+fn current_hold(node: &Node) -> Option<Result<HoldDocument, ()>> {
     let text = node.metadata.annotations.get(names::ANNOTATION_HOLD)?;
     Some(HoldDocument::parse(text).map_err(|_| ()))
 }
 
 /// What waits now.
-fn held(node: &str, hold: &HoldDocument, records: Option<&[Maintenance]>) -> String {
+fn describe_hold(node: &str, hold: &HoldDocument, records: Option<&[Maintenance]>) -> String {
     let end = hold.until.map_or_else(|| format!("until `maint release {node}`"), |until| format!("until {until}"));
     let mut text = format!("{node} is on hold {end}: no run of it starts, and its cordon is left alone\n");
     for record in records.into_iter().flatten() {
-        let _ = writeln!(text, "  {}: {}", name_and_phase(record), follows(record.phase()));
+        let _ = writeln!(text, "  {}: {}", name_and_phase(record), hold_effect(record.phase()));
     }
     text
 }
 
 /// What a hold means to a run in this phase.
-const fn follows(phase: Phase) -> &'static str {
+const fn hold_effect(phase: Phase) -> &'static str {
     match phase {
         Phase::Pending => "does not start",
         phase if is_before_commit(phase) => "backs out and ends Cancelled; the cordon is left to you",
@@ -141,7 +141,7 @@ mod tests {
     use maint_core::api::record::{MaintenanceSpec, MaintenanceStatus};
 
     #[test]
-    fn a_hold_says_what_it_stops() {
+    fn describes_the_effect_on_each_run() {
         let rows = [
             ("Pending", "does not start"),
             ("Draining", "backs out and ends Cancelled"),
@@ -149,12 +149,12 @@ mod tests {
             ("Settling", "the cordon is off already"),
         ];
         let hold = HoldDocument { by: "anna".into(), reason: "disk".into(), until: None };
-        for (phase, wanted) in rows {
+        for (phase, expected) in rows {
             let mut record = Maintenance::new("r", MaintenanceSpec::default());
             record.status = Some(MaintenanceStatus { phase: phase.into(), ..MaintenanceStatus::default() });
-            let text = held("worker2", &hold, Some(&[record]));
+            let text = describe_hold("worker2", &hold, Some(&[record]));
             assert!(text.starts_with("worker2 is on hold until `maint release worker2`: "), "{phase}: {text}");
-            assert!(text.contains(&format!("  r ({phase}): {wanted}")), "{phase}: {text}");
+            assert!(text.contains(&format!("  r ({phase}): {expected}")), "{phase}: {text}");
         }
     }
 }

@@ -5,13 +5,13 @@ use std::collections::BTreeSet;
 use clap::{Args, Subcommand};
 use maint_core::api::{SourceId, names};
 use maint_core::facts::{Facts, Item, Maintenance, Observation};
-use maint_core::kured::release::{Change, Refusal, Wish, release};
-use maint_core::kured::{Place, Places, look, places};
+use maint_core::kured::release::{Change, ReleaseError, ReleaseRequest, release};
+use maint_core::kured::{LockLocation, LockLocations, find_locks, inspect_lock};
 use maint_engine::execute::WriteError;
 use maint_engine::request::ReleasedLock;
 use serde_json::json;
 
-use crate::cli::cluster::{Right, Session, explain, not_now};
+use crate::cli::cluster::{Permission, Session, conflict, explain};
 use crate::cli::input::{Gathered, Input, machine_clock};
 use crate::cli::output::{self, LockReport};
 use crate::cli::{Common, Exit, Failure, Output, terminal};
@@ -86,91 +86,92 @@ impl Show {
         let settings = common.settings()?;
         let Gathered { facts, now, origin } =
             self.input.gather(common, &settings, BTreeSet::from(SOURCES), None).await?;
-        let places = found(&facts)?;
+        let locations = lock_locations(&facts)?;
         let (nodes, records) = (nodes(&facts)?, records(&facts)?);
-        let locks = places.into_iter().map(|place| {
-            let seen = look(&place, &nodes, &records, now);
-            (place, seen)
+        let locks = locations.into_iter().map(|location| {
+            let observed = inspect_lock(&location, &nodes, &records, now);
+            (location, observed)
         });
         let report = LockReport::new(machine_clock(), now, origin, locks.collect());
         match common.output {
-            Output::Text => terminal::data(&output::lock(&report, common.paint()))?,
+            Output::Text => terminal::stdout(&output::lock(&report, common.style()))?,
             Output::Json => terminal::json(&report)?,
         }
         let stuck = report.locks.iter().any(|lock| lock.unreadable.is_some() || !lock.format_fits);
-        Ok(if stuck { Exit::Blocked } else { Exit::Fine })
+        Ok(if stuck { Exit::Blocked } else { Exit::Success })
     }
 }
 
 impl Release {
     async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
-        self.on(&session, common).await
+        self.run_in(&session, common).await
     }
 
     /// Runs it on a connected cluster.
     ///
     /// # Errors
     /// See [`Lock::run`].
-    pub async fn on(&self, session: &Session, common: &Common) -> anyhow::Result<Exit> {
+    pub async fn run_in(&self, session: &Session, common: &Common) -> anyhow::Result<Exit> {
         let facts = session.facts(&SOURCES).await;
-        let place = self.place(found(&facts)?)?;
-        let wish = self.holder.as_deref().map_or(Wish::Garbage, Wish::Holder);
-        let change = release(&place, wish, &nodes(&facts)?, &records(&facts)?).map_err(refused)?;
+        let location = self.select_lock(lock_locations(&facts)?)?;
+        let target = self.holder.as_deref().map_or(ReleaseRequest::Garbage, ReleaseRequest::Holder);
+        let change = release(&location, target, &nodes(&facts)?, &records(&facts)?).map_err(refused)?;
         if change.needs_yes && !self.yes {
             let text = format!(
                 "{} of {} would be replaced:\n  before: {}\n  after:  {}\nsay --yes if you are sure that no node is draining or \
                  rebooting by it",
-                place.key,
-                place.object(),
+                location.key,
+                location.object(),
                 change.before,
-                shown(change.after.as_deref())
+                display_value(change.after.as_deref())
             );
             return Err(Failure::usage(text).into());
         }
         let Change { before, after, removed, .. } = change;
         let lock = ReleasedLock {
-            namespace: place.namespace.clone(),
-            daemon_set: place.name.clone(),
-            key: place.key.clone(),
+            namespace: location.namespace.clone(),
+            daemon_set: location.name.clone(),
+            key: location.key.clone(),
             before,
             after,
         };
         session.requests.release_kured_lock(&lock).await.map_err(|error| match error {
-            WriteError::NotFound(_) => not_now(format!("{} is gone", place.object())),
-            error => explain(error, Right::LOCK),
+            WriteError::NotFound(_) => conflict(format!("{} is gone", location.object())),
+            error => explain(error, Permission::LOCK),
         })?;
-        let after = shown(lock.after.as_deref());
-        let text = format!("{} of {}\n  before: {}\n  after:  {after}\n", lock.key, place.object(), lock.before);
+        let after = display_value(lock.after.as_deref());
+        let text = format!("{} of {}\n  before: {}\n  after:  {after}\n", lock.key, location.object(), lock.before);
         match common.output {
-            Output::Text => terminal::data(&text)?,
+            Output::Text => terminal::stdout(&text)?,
             Output::Json => terminal::json(&json!({
                 "apiVersion": names::OUTPUT_API_VERSION, "kind": "LockRelease", "namespace": lock.namespace,
                 "daemonSet": lock.daemon_set, "annotation": lock.key, "removed": removed,
                 "before": lock.before, "after": lock.after,
             }))?,
         }
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 
     /// The lock that is meant: the named one, the only one, or the only one that has this holder.
-    fn place(&self, mut places: Vec<Place>) -> Result<Place, Failure> {
-        let name = |place: &Place| format!("{}/{}", place.namespace, place.name);
-        if let Some(wanted) = &self.daemon_set {
-            let known: Vec<String> = places.iter().map(name).collect();
-            places.retain(|place| name(place) == *wanted);
-            let unknown = || Failure::usage(format!("no lock on DaemonSet {wanted}; there are: {}", known.join(", ")));
-            return places.into_iter().next().ok_or_else(unknown);
+    fn select_lock(&self, mut locations: Vec<LockLocation>) -> Result<LockLocation, Failure> {
+        let name = |location: &LockLocation| format!("{}/{}", location.namespace, location.name);
+        if let Some(expected) = &self.daemon_set {
+            let known: Vec<String> = locations.iter().map(name).collect();
+            locations.retain(|location| name(location) == *expected);
+            let unknown =
+                || Failure::usage(format!("no lock on DaemonSet {expected}; there are: {}", known.join(", ")));
+            return locations.into_iter().next().ok_or_else(unknown);
         }
-        if let (Some(holder), true) = (&self.holder, places.len() > 1) {
+        if let (Some(holder), true) = (&self.holder, locations.len() > 1) {
             let quoted = format!("\"{holder}\"");
-            let has = |place: &Place| place.text.as_deref().is_some_and(|text| text.contains(&quoted));
-            if places.iter().filter(|place| has(place)).count() == 1 {
-                places.retain(has);
+            let has = |location: &LockLocation| location.text.as_deref().is_some_and(|text| text.contains(&quoted));
+            if locations.iter().filter(|location| has(location)).count() == 1 {
+                locations.retain(has);
             }
         }
-        let all: Vec<String> = places.iter().map(name).collect();
-        match (places.pop(), places.is_empty()) {
+        let all: Vec<String> = locations.iter().map(name).collect();
+        match (locations.pop(), locations.is_empty()) {
             (Some(only), true) => Ok(only),
             (None, _) => Err(Failure::usage("kured is not installed, and left no lock behind")),
             (Some(_), false) => Err(Failure::usage(format!(
@@ -181,14 +182,16 @@ impl Release {
     }
 }
 
-fn shown(text: Option<&str>) -> &str {
+fn display_value(text: Option<&str>) -> &str {
     text.unwrap_or("(no annotation: free)")
 }
 
-fn refused(refusal: Refusal) -> anyhow::Error {
+fn refused(refusal: ReleaseError) -> anyhow::Error {
     match &refusal {
-        Refusal::Garbage(_) | Refusal::NoGarbage(_) | Refusal::NotIn(..) => Failure::usage(refusal.to_string()).into(),
-        Refusal::Free | Refusal::InFlight(..) => not_now(refusal.to_string()),
+        ReleaseError::Malformed(_) | ReleaseError::NotMalformed(_) | ReleaseError::NotAHolder(..) => {
+            Failure::usage(refusal.to_string()).into()
+        }
+        ReleaseError::Free | ReleaseError::InFlight(..) => conflict(refusal.to_string()),
     }
 }
 
@@ -196,11 +199,11 @@ fn unknown(text: String) -> anyhow::Error {
     Failure { exit: Exit::Unknown, text }.into()
 }
 
-fn found(facts: &Facts) -> anyhow::Result<Vec<Place>> {
-    match places(facts) {
-        Places::Found(places) => Ok(places),
-        Places::NotInstalled => Ok(Vec::new()),
-        Places::Unreadable(why) => {
+fn lock_locations(facts: &Facts) -> anyhow::Result<Vec<LockLocation>> {
+    match find_locks(facts) {
+        LockLocations::Found(locations) => Ok(locations),
+        LockLocations::NotInstalled => Ok(Vec::new()),
+        LockLocations::Unreadable(why) => {
             Err(unknown(format!("where kured's lock is, is not known: {why}\n  what helps: `maint doctor`")))
         }
     }

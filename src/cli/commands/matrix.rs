@@ -8,14 +8,14 @@ use maint_core::config::Settings;
 use maint_core::facts::Facts;
 use maint_core::jiff::SignedDuration;
 use maint_core::matrix::Matrix as Sweep;
-use maint_core::state::{self, GreenMatrix};
+use maint_core::state::{self, HealthyMatrix};
 use maint_engine::ports::Wanted;
 
 use super::check::targets;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::live::Live;
 use crate::cli::output::Glyphs;
-use crate::cli::output::matrix::{MatrixReport, MatrixVerdict, Past, Style, Sweeps, changes, text};
+use crate::cli::output::matrix::{EarlierSweep, MatrixReport, MatrixStyle, MatrixVerdict, Sweeps, changes, text};
 use crate::cli::{Common, Exit, Output, terminal, time};
 
 /// Shown below `maint matrix --help`.
@@ -34,7 +34,7 @@ it prints one document a line.
 With [matrix] probe = \"pod-log\" it waits for that probe's period, 95 s or more, before each sweep.";
 
 /// Sweeps at most: with more, watch.
-const MOST_SWEEPS: u64 = 100;
+const MAX_SWEEPS: u64 = 100;
 /// Earlier sweeps in which a watch looks for pairs that come and go.
 const WATCHED_SWEEPS: usize = 20;
 
@@ -43,13 +43,13 @@ const WATCHED_SWEEPS: usize = 20;
 #[command(after_help = HELP)]
 pub struct Matrix {
     /// Sweep so many times; a pair that was broken in one of them counts as broken
-    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=MOST_SWEEPS))]
+    #[arg(long, value_name = "N", default_value_t = 1, value_parser = clap::value_parser!(u64).range(1..=MAX_SWEEPS))]
     sweeps: u64,
     /// Sweep again and again until Ctrl-C, and print when something changed
     #[arg(long, conflicts_with = "sweeps")]
     watch: bool,
     /// Time between two sweeps, such as 30s; else run.sweep_interval_seconds
-    #[arg(long, value_name = "DURATION", value_parser = time::length)]
+    #[arg(long, value_name = "DURATION", value_parser = time::parse_duration)]
     every: Option<SignedDuration>,
     /// Only the pairs that have an end on this node: its column, and its row if an API server runs there
     #[arg(long, value_name = "NODE")]
@@ -70,49 +70,49 @@ impl Matrix {
         };
         // Sooner it would only repeat its answers.
         let every = every.max(settings.matrix.period());
-        let asked = Asked { verb: self, live: &live, settings: &settings, common, every };
+        let sweeper = Sweeper { args: self, live: &live, settings: &settings, common, every };
         if self.watch {
-            asked.watch(Interrupts::listen()?).await
+            sweeper.watch(Interrupts::listen()?).await
         } else {
-            asked.some_sweeps(Interrupts::listen()?).await
+            sweeper.run_sweeps(Interrupts::listen()?).await
         }
     }
 }
 
-struct Asked<'a> {
-    verb: &'a Matrix,
+struct Sweeper<'a> {
+    args: &'a Matrix,
     live: &'a Live,
     settings: &'a Settings,
     common: &'a Common,
     every: Duration,
 }
 
-impl Asked<'_> {
+impl Sweeper<'_> {
     async fn sweep(&self) -> anyhow::Result<Facts> {
         let sources = [SourceId::ApiServers, SourceId::Matrix].into_iter().collect();
-        let target = self.verb.node.clone();
-        let facts = self.live.facts(&Wanted { sources, target, every_pair: false }).await;
+        let target = self.args.node.clone();
+        let facts = self.live.facts(&Wanted { sources, target, all_paths: false }).await;
         // A name that no node has is a mistake, and not a matrix without a broken pair.
-        targets(&facts, self.verb.node.as_deref())?;
+        targets(&facts, self.args.node.as_deref())?;
         Ok(facts)
     }
 
     fn report(&self, facts: &Facts, earlier: &[Sweep]) -> MatrixReport {
-        let remembered = state::data_of(facts, self.settings).and_then(|data| data.get(names::STATE_MATRIX_KEY));
-        let last_green = remembered.and_then(|text| GreenMatrix::parse(text).ok());
+        let persisted = state::data_of(facts, self.settings).and_then(|data| data.get(names::STATE_MATRIX_KEY));
+        let last_green = persisted.and_then(|text| HealthyMatrix::parse(text).ok());
         let sweeps = Sweeps {
             api_servers: &facts.api_servers,
             matrix: &facts.matrix,
             earlier,
             nodes: &facts.nodes,
             last_green: last_green.as_ref(),
-            only: self.verb.node.as_deref(),
+            only: self.args.node.as_deref(),
         };
         MatrixReport::new(&sweeps, self.live.source(), self.live.now())
     }
 
     /// A sweep; none if somebody interrupts it.
-    async fn sweep_unless(&self, interrupts: &mut Interrupts) -> anyhow::Result<Option<Facts>> {
+    async fn sweep_or_interrupt(&self, interrupts: &mut Interrupts) -> anyhow::Result<Option<Facts>> {
         tokio::select! {
             biased;
             () = interrupts.next() => Ok(None),
@@ -121,24 +121,24 @@ impl Asked<'_> {
     }
 
     /// So many sweeps, and one answer over all of them. An interrupt ends the sweeping, and what was asked is told.
-    async fn some_sweeps(&self, mut interrupts: Interrupts) -> anyhow::Result<Exit> {
-        let (mut earlier, mut past): (Vec<Sweep>, Vec<Past>) = (Vec::new(), Vec::new());
-        let Some(mut facts) = self.sweep_unless(&mut interrupts).await? else { return Ok(Exit::Interrupted) };
+    async fn run_sweeps(&self, mut interrupts: Interrupts) -> anyhow::Result<Exit> {
+        let (mut earlier, mut past): (Vec<Sweep>, Vec<EarlierSweep>) = (Vec::new(), Vec::new());
+        let Some(mut facts) = self.sweep_or_interrupt(&mut interrupts).await? else { return Ok(Exit::Interrupted) };
         let mut interrupted = false;
-        for number in 1..self.verb.sweeps {
-            terminal::talk(&format!("sweep {number} of {}: {}\n", self.verb.sweeps, in_short(&facts)))?;
+        for number in 1..self.args.sweeps {
+            terminal::stderr(&format!("sweep {number} of {}: {}\n", self.args.sweeps, summary(&facts)))?;
             let next =
-                if self.pause(&mut interrupts).await { None } else { self.sweep_unless(&mut interrupts).await? };
+                if self.pause(&mut interrupts).await { None } else { self.sweep_or_interrupt(&mut interrupts).await? };
             let Some(next) = next else {
-                terminal::talk(&format!("interrupted after {number} of {} sweeps\n", self.verb.sweeps))?;
+                terminal::stderr(&format!("interrupted after {number} of {} sweeps\n", self.args.sweeps))?;
                 interrupted = true;
                 break;
             };
-            past.push(Past::from(&self.report(&facts, &[])));
+            past.push(EarlierSweep::from(&self.report(&facts, &[])));
             earlier.extend(facts.matrix.known().cloned());
             facts = next;
         }
-        let report = self.report(&facts, &earlier).counting(&past);
+        let report = self.report(&facts, &earlier).with_earlier_sweeps(&past);
         self.print(&report)?;
         let exit = exit_of(&report);
         // Fewer sweeps than were asked for prove less: what is broken is broken all the same.
@@ -149,13 +149,13 @@ impl Asked<'_> {
     async fn watch(&self, mut interrupts: Interrupts) -> anyhow::Result<Exit> {
         let mut before: Option<MatrixReport> = None;
         let mut earlier: Vec<Sweep> = Vec::new();
-        while let Some(facts) = self.sweep_unless(&mut interrupts).await? {
+        while let Some(facts) = self.sweep_or_interrupt(&mut interrupts).await? {
             let report = self.report(&facts, &[]).with_flapping_of(self.report(&facts, &earlier));
             earlier.extend(facts.matrix.known().cloned());
             earlier.drain(..earlier.len().saturating_sub(WATCHED_SWEEPS));
             let changed = before.as_ref().map(|before| changes(before, &report));
             if changed.as_ref().is_none_or(|changed| !changed.is_empty()) {
-                self.tell(&report, changed.unwrap_or_default())?;
+                self.print_changes(&report, changed.unwrap_or_default())?;
             }
             before = Some(report);
             if self.pause(&mut interrupts).await {
@@ -175,24 +175,24 @@ impl Asked<'_> {
     }
 
     /// One sweep of a watch.
-    fn tell(&self, report: &MatrixReport, changed: Vec<String>) -> anyhow::Result<()> {
+    fn print_changes(&self, report: &MatrixReport, changed: Vec<String>) -> anyhow::Result<()> {
         if self.common.output == Output::Json {
-            return Ok(terminal::data(&format!("{}\n", serde_json::to_string(report)?))?);
+            return Ok(terminal::stdout(&format!("{}\n", serde_json::to_string(report)?))?);
         }
         if !changed.is_empty() {
             let at = report.generated_at.strftime("%Y-%m-%dT%H:%M:%SZ");
             let lines: Vec<String> = changed.into_iter().map(|line| format!("{at} {line}")).collect();
-            terminal::data(&format!("\n{}\n", lines.join("\n")))?;
+            terminal::stdout(&format!("\n{}\n", lines.join("\n")))?;
         }
         self.print(report)
     }
 
     fn print(&self, report: &MatrixReport) -> anyhow::Result<()> {
-        let paint = self.common.paint();
+        let paint = self.common.style();
         match self.common.output {
             Output::Text => {
-                let style = Style { ascii: paint.glyphs == Glyphs::Ascii, colour: paint.colour };
-                Ok(terminal::data(&text(report, style))?)
+                let style = MatrixStyle { ascii: paint.glyphs == Glyphs::Ascii, color: paint.color };
+                Ok(terminal::stdout(&text(report, style))?)
             }
             Output::Json => terminal::json(report),
         }
@@ -201,16 +201,16 @@ impl Asked<'_> {
 
 fn exit_of(report: &MatrixReport) -> Exit {
     match report.verdict {
-        MatrixVerdict::Whole => Exit::Fine,
+        MatrixVerdict::Healthy => Exit::Success,
         MatrixVerdict::Broken => Exit::Blocked,
         MatrixVerdict::Unknown => Exit::Unknown,
     }
 }
 
 /// What a sweep said, for the talk between two.
-fn in_short(facts: &Facts) -> String {
+fn summary(facts: &Facts) -> String {
     use maint_core::matrix::CellVerdict;
     let Some(sweep) = facts.matrix.known() else { return "not known".to_owned() };
-    let green = sweep.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
-    format!("{green} of {} pairs whole", sweep.cells.len())
+    let reachable = sweep.cells.iter().filter(|cell| cell.verdict == CellVerdict::Green).count();
+    format!("{reachable} of {} pairs whole", sweep.cells.len())
 }

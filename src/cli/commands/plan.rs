@@ -9,10 +9,10 @@ use maint_core::facts::{Facts, Observation};
 use maint_core::jiff::Timestamp;
 use maint_core::preview::{self, Input as Question};
 
-use super::check::{not_asked, targets};
+use super::check::{targets, unread_sources};
 use crate::cli::cluster::Session;
 use crate::cli::input::{Gathered, Input, machine_clock, quoted};
-use crate::cli::output::{self, PlanHead, PlanOrderReport, PlanReport};
+use crate::cli::output::{self, PlanHeader, PlanOrderReport, PlanReport};
 use crate::cli::{Common, Exit, Failure, Output, terminal, time};
 
 /// Shown below `maint plan --help`.
@@ -33,7 +33,7 @@ pub struct Plan {
     /// The node; without it, the order in which nodes would be taken
     node: Option<String>,
     /// Judge windows, halt and holds as if it were this time, such as 2026-01-31T23:59:59Z; the rest is as it is now
-    #[arg(long, value_name = "TIME", value_parser = time::instant)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_timestamp)]
     at: Option<Timestamp>,
     /// Why the node is to be maintained; else as the record says that waits, else reboot
     #[arg(long, value_name = "NAME")]
@@ -57,7 +57,7 @@ impl Plan {
         }
         let gathered = self.input.gather(common, &settings, preview::sources(&settings), self.node.as_deref()).await?;
         let leader = if self.input.is_live() { leader(common, &gathered.facts).await } else { None };
-        let question = Question {
+        let input = Question {
             facts: &gathered.facts,
             settings: &settings,
             leader: leader.as_deref(),
@@ -67,14 +67,20 @@ impl Plan {
             at: self.at,
         };
         match &self.node {
-            Some(node) => self.one(common, &gathered, &question, node),
-            None => self.all(common, &gathered, &question),
+            Some(node) => self.plan_node(common, &gathered, &input, node),
+            None => self.plan_order(common, &gathered, &input),
         }
     }
 
-    fn one(&self, common: &Common, gathered: &Gathered, question: &Question<'_>, node: &str) -> anyhow::Result<Exit> {
-        targets(question.facts, Some(node))?;
-        let preview = preview::node(question, node).map_err(|unknown| scope_of_a_record(&unknown.to_string()))?;
+    fn plan_node(
+        &self,
+        common: &Common,
+        gathered: &Gathered,
+        input: &Question<'_>,
+        node: &str,
+    ) -> anyhow::Result<Exit> {
+        targets(input.facts, Some(node))?;
+        let preview = preview::node(input, node).map_err(|unknown| unknown_pending_scope(&unknown.to_string()))?;
         let mut command = format!("maint check {}", quoted(node));
         if preview.scope.name != Scope::DEFAULT {
             let _ = write!(command, " --scope {}", quoted(&preview.scope.name));
@@ -84,25 +90,24 @@ impl Plan {
         }
         command.push_str(&self.input.arguments());
         command.push_str(&common.arguments());
-        let report =
-            PlanReport::new(self.head(gathered), preview, command, question.settings.expected_duration_seconds);
+        let report = PlanReport::new(self.head(gathered), preview, command, input.settings.expected_duration_seconds);
         match common.output {
-            Output::Text => terminal::data(&output::plan(&report, common.paint()))?,
+            Output::Text => terminal::stdout(&output::plan(&report, common.style()))?,
             Output::Json => terminal::json(&report)?,
         }
         Ok(report.verdict.into())
     }
 
-    fn all(&self, common: &Common, gathered: &Gathered, question: &Question<'_>) -> anyhow::Result<Exit> {
-        let all = targets(question.facts, None)?;
-        let candidates = preview::candidates(question, &all);
+    fn plan_order(&self, common: &Common, gathered: &Gathered, input: &Question<'_>) -> anyhow::Result<Exit> {
+        let all = targets(input.facts, None)?;
+        let candidates = preview::candidates(input, &all);
         let mut previews = Vec::with_capacity(candidates.nodes.len());
         for candidate in &candidates.nodes {
-            let preview = preview::node(question, &candidate.node);
-            previews.push(preview.map_err(|unknown| scope_of_a_record(&unknown.to_string()))?);
+            let preview = preview::node(input, &candidate.node);
+            previews.push(preview.map_err(|unknown| unknown_pending_scope(&unknown.to_string()))?);
         }
-        let leader = question.leader.map(str::to_owned);
-        let limit = question.settings.max_nodes_per_window;
+        let leader = input.leader.map(str::to_owned);
+        let limit = input.settings.max_nodes_per_window;
         let mut arguments = String::new();
         if let Some(scope) = &self.scope {
             let _ = write!(arguments, " --scope {}", quoted(scope));
@@ -117,20 +122,20 @@ impl Plan {
         arguments.push_str(&common.arguments());
         let report = PlanOrderReport::new(self.head(gathered), candidates, previews, leader, limit, arguments);
         match common.output {
-            Output::Text => terminal::data(&output::order(&report, common.paint()))?,
+            Output::Text => terminal::stdout(&output::order(&report, common.style()))?,
             Output::Json => terminal::json(&report)?,
         }
         Ok(report.verdict.into())
     }
 
-    fn head(&self, gathered: &Gathered) -> PlanHead {
+    fn head(&self, gathered: &Gathered) -> PlanHeader {
         let Gathered { facts, now, origin } = gathered;
-        PlanHead::new(machine_clock(), *now, self.at, origin.clone(), &not_asked(facts))
+        PlanHeader::new(machine_clock(), *now, self.at, origin.clone(), &unread_sources(facts))
     }
 }
 
 /// A record that waits has a scope that these settings do not know: the leader's are other ones.
-fn scope_of_a_record(unknown: &str) -> Failure {
+fn unknown_pending_scope(unknown: &str) -> Failure {
     Failure::usage(format!(
         "a record that waits: {unknown}\n  what helps: --config with the leader's configuration, or --scope NAME"
     ))

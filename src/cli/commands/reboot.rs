@@ -5,19 +5,19 @@ use maint_core::api::Action;
 use maint_core::api::record::MaintenanceSpec;
 use maint_core::config::{Scope, Settings};
 
-use crate::cli::ask::Ask;
+use crate::cli::action::choose_action;
 use crate::cli::cluster::{Session, name_of};
 use crate::cli::follow::{Watcher, conclude};
 use crate::cli::interrupt::Interrupts;
 use crate::cli::output::RunDocument;
-use crate::cli::who_acts::who_acts;
+use crate::cli::request::RequestArgs;
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Arguments of `reboot`.
 #[derive(Debug, Args)]
 pub struct Reboot {
     #[command(flatten)]
-    ask: Ask,
+    ask: RequestArgs,
     /// Who makes the node go down: kured, pod, or external (you do, and say `maint done`); else kured where it asks maint
     /// first, else pod where it is enabled
     #[arg(long, value_name = "NAME")]
@@ -36,45 +36,45 @@ impl Reboot {
     /// # Errors
     /// See [`Ask`].
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
-        let (wish, scope) = self.wish(&common.settings()?)?;
+        let (spec, scope) = self.build_spec(&common.settings()?)?;
         let session = Session::open(common).await?;
-        self.on(&session, common, wish, &scope, Interrupts::listen).await
+        self.run_in(&session, common, spec, &scope, Interrupts::listen).await
     }
 
     /// What is asked for, and its scope. Who acts is left open where nobody was named.
-    pub fn wish(&self, settings: &Settings) -> Result<(MaintenanceSpec, Scope), Failure> {
+    pub fn build_spec(&self, settings: &Settings) -> Result<(MaintenanceSpec, Scope), Failure> {
         let scope = self.scope(settings)?;
-        Ok((self.ask.wish(settings, &scope, self.action, false)?, scope))
+        Ok((self.ask.build_spec(settings, &scope, self.action, false)?, scope))
     }
 
     /// Runs it on a connected cluster.
-    pub async fn on(
+    pub async fn run_in(
         &self,
         session: &Session,
         common: &Common,
-        mut wish: MaintenanceSpec,
+        mut spec: MaintenanceSpec,
         scope: &Scope,
         interrupts: impl FnOnce() -> std::io::Result<Interrupts>,
     ) -> anyhow::Result<Exit> {
-        let (node, pending) = self.ask.look(session).await?;
-        let action = who_acts(session, self.action, &node, &pending).await?;
-        wish.action = action.into();
-        self.ask.agree(&wish, scope, &pending)?;
+        let (node, pending) = self.ask.load_target(session).await?;
+        let action = choose_action(session, self.action, &node, &pending).await?;
+        spec.action = action.into();
+        self.ask.confirm_request(&spec, scope, &pending)?;
         // Not before: at the question Ctrl-C ends everything.
         let interrupts = interrupts()?;
-        let by = wish.requested_by.clone();
-        let record = self.ask.create(session, &wish, &node, &pending).await?;
+        let by = spec.requested_by.clone();
+        let record = self.ask.create(session, &spec, &node, &pending).await?;
         let name = name_of(&record);
         if self.detach {
             match common.output {
-                Output::Text => terminal::data(&format!("{name}\n"))?,
+                Output::Text => terminal::stdout(&format!("{name}\n"))?,
                 Output::Json => terminal::json(&RunDocument::new(&record, session.now()))?,
             }
-            terminal::talk(&format!("asked for; look: maint show {name}; call it off: maint cancel {name}\n"))?;
-            return Ok(Exit::Fine);
+            terminal::stderr(&format!("asked for; look: maint show {name}; call it off: maint cancel {name}\n"))?;
+            return Ok(Exit::Success);
         }
-        terminal::talk(&format!("{name} is asked for; watching it to its end (Ctrl-C ends the watching only)\n"))?;
-        let ended = Watcher::of_new(session, &record, interrupts).watch(None).await?;
+        terminal::stderr(&format!("{name} is asked for; watching it to its end (Ctrl-C ends the watching only)\n"))?;
+        let ended = Watcher::for_new(session, &record, interrupts).watch(None).await?;
         conclude(session, common, &name, &by, ended).await
     }
 

@@ -3,15 +3,15 @@
 use clap::Args;
 use maint_core::api::record::MaintenanceReport;
 use maint_core::api::{Acceptance, ReportKind, Time, Verdict};
-use maint_core::monitor::{acceptance, is_ours, verdict_of};
+use maint_core::monitor::{acceptance, is_monitor_report, verdict_of};
 use maint_core::report::WindowVerdict;
 
-use crate::cli::cluster::{Right, Session, Who, explain, not_now, tell_left_out};
+use crate::cli::cluster::{Permission, Requester, Session, conflict, explain, warn_skipped};
 use crate::cli::output::{ReportDocument, report_text};
 use crate::cli::{Common, Exit, Failure, Output, terminal};
 
 /// Names that an error spells out.
-const NAMES_IN_AN_ERROR: usize = 10;
+const MAX_NAMES_IN_ERROR: usize = 10;
 
 /// Arguments of `report`.
 #[derive(Debug, Args)]
@@ -22,7 +22,7 @@ pub struct Report {
     #[arg(long, value_name = "WHY", requires = "name")]
     accept: Option<String>,
     #[command(flatten)]
-    who: Who,
+    who: Requester,
 }
 
 impl Report {
@@ -32,32 +32,32 @@ impl Report {
     /// If there is no such report, or they cannot be read.
     pub async fn run(&self, common: &Common) -> anyhow::Result<Exit> {
         let session = Session::open(common).await?;
-        let (reports, odd) = session.reports().await?;
-        tell_left_out(&odd)?;
+        let (reports, malformed) = session.reports().await?;
+        warn_skipped(&malformed)?;
         let mut report = match self.choose(reports) {
             // The one that is meant may be among those.
-            Err(failure) if !odd.is_empty() => return Err(Failure { exit: Exit::Unknown, ..failure }.into()),
+            Err(failure) if !malformed.is_empty() => return Err(Failure { exit: Exit::Unknown, ..failure }.into()),
             chosen => chosen?,
         };
         if let Some(reason) = &self.accept {
             report = accept(&session, &report, self.who.name()?, reason).await?;
         }
         match common.output {
-            Output::Text => terminal::data(&report_text(&report, common.paint(), session.now()))?,
+            Output::Text => terminal::stdout(&report_text(&report, common.style(), session.now()))?,
             Output::Json => terminal::json(&ReportDocument::new(&report, session.now()))?,
         }
         if self.accept.is_some() {
-            return Ok(Exit::Fine);
+            return Ok(Exit::Success);
         }
         // A newer one may be among those that cannot be understood.
-        let is_sure = odd.is_empty() || self.name == report.metadata.name;
-        if is_ours(&report) {
+        let is_sure = malformed.is_empty() || self.name == report.metadata.name;
+        if is_monitor_report(&report) {
             let verdict = verdict_of(&report).filter(|verdict| is_sure || *verdict != Verdict::Clear);
             return Ok(verdict.map_or(Exit::Unknown, Exit::from));
         }
         Ok(match report.status.as_ref().map(|status| status.verdict.parse()) {
-            Some(Ok(WindowVerdict::Attention)) => Exit::PersonNeeded,
-            Some(Ok(_)) if is_sure => Exit::Fine,
+            Some(Ok(WindowVerdict::Attention)) => Exit::NeedsAttention,
+            Some(Ok(_)) if is_sure => Exit::Success,
             // Not made yet, or a verdict that this version does not know.
             Some(_) | None => Exit::Unknown,
         })
@@ -65,10 +65,11 @@ impl Report {
 
     fn choose(&self, mut reports: Vec<MaintenanceReport>) -> Result<MaintenanceReport, Failure> {
         // One that is open is the latest, whatever the clocks said.
-        let is_open = |report: &MaintenanceReport| is_ours(report) && verdict_of(report) != Some(Verdict::Clear);
+        let is_open =
+            |report: &MaintenanceReport| is_monitor_report(report) && verdict_of(report) != Some(Verdict::Clear);
         reports.sort_by_key(|report| (is_open(report), report.metadata.creation_timestamp.as_ref().map(|time| time.0)));
         let name = |report: &MaintenanceReport| report.metadata.name.clone().unwrap_or_default();
-        let newest: Vec<String> = reports.iter().rev().take(NAMES_IN_AN_ERROR).map(name).collect();
+        let newest: Vec<String> = reports.iter().rev().take(MAX_NAMES_IN_ERROR).map(name).collect();
         let wanted = |report: &MaintenanceReport| match &self.name {
             Some(wanted) => name(report) == *wanted || report.spec.kind == *wanted,
             None => report.spec.window.is_some(),
@@ -96,12 +97,12 @@ async fn accept(
         return Err(Failure::usage("--accept is empty: say why, for whoever finds it").into());
     }
     if report.spec.kind != ReportKind::PostCheck.as_str() || verdict_of(report) == Some(Verdict::Clear) {
-        return Err(not_now(format!("{name} stops no run: there is nothing to accept")));
+        return Err(conflict(format!("{name} stops no run: there is nothing to accept")));
     }
-    let word = Acceptance { by, at: Time::from(session.now()), reason: reason.to_owned(), round: report.round() };
-    let written = session.requests.accept(name, &word).await.map_err(|error| explain(error, Right::ACCEPT))?;
+    let accepted = Acceptance { by, at: Time::from(session.now()), reason: reason.to_owned(), round: report.round() };
+    let written = session.requests.accept(name, &accepted).await.map_err(|error| explain(error, Permission::ACCEPT))?;
     if acceptance(&written).is_none() {
-        return Err(not_now(format!("{name} began anew meanwhile, and is not accepted: look at maint report {name}")));
+        return Err(conflict(format!("{name} began anew meanwhile, and is not accepted: look at maint report {name}")));
     }
     Ok(written)
 }

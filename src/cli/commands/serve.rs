@@ -39,7 +39,7 @@ impl Serve {
             node: self.node_name.clone(),
         };
         match serve(env, owner, settings, options, stop_signal()).await? {
-            ReplicaEnd::Stopped(_) => Ok(Exit::Fine),
+            ReplicaEnd::Stopped(_) => Ok(Exit::Success),
             end => anyhow::bail!("this replica must end, and whoever runs it starts it anew: {end:?}"),
         }
     }

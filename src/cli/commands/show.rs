@@ -3,7 +3,7 @@
 use clap::Args;
 
 use crate::cli::cluster::Session;
-use crate::cli::output::{RunDocument, story};
+use crate::cli::output::{RunDocument, details};
 use crate::cli::{Common, Exit, Output, terminal};
 
 /// Arguments of `show`.
@@ -22,9 +22,9 @@ impl Show {
         let session = Session::open(common).await?;
         let record = session.record(&self.name).await?;
         match common.output {
-            Output::Text => terminal::data(&story(&record, common.paint(), session.now()))?,
+            Output::Text => terminal::stdout(&details(&record, common.style(), session.now()))?,
             Output::Json => terminal::json(&RunDocument::new(&record, session.now()))?,
         }
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 }

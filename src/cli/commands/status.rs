@@ -3,10 +3,10 @@
 use maint_core::api::SourceId;
 use maint_core::api::record::Maintenance;
 use maint_core::facts::{self, FailureKind, Item, Listed, Observation};
-use maint_engine::drive::Records as _;
+use maint_engine::controller::Records as _;
 use maint_engine::execute::WriteError;
 
-use crate::cli::cluster::{Right, Session, explain};
+use crate::cli::cluster::{Permission, Session, explain};
 use crate::cli::output::{StatusInput, StatusReport, StatusVerdict, status};
 use crate::cli::{Common, Exit, Output, terminal};
 
@@ -27,11 +27,11 @@ pub async fn run(common: &Common) -> anyhow::Result<Exit> {
         session.lease(),
         session.records.list(false)
     );
-    let odd_records = odd_records(&session, &facts.maintenances, listed.as_deref().unwrap_or_default()).await;
+    let malformed = malformed_records(&session, &facts.maintenances, listed.as_deref().unwrap_or_default()).await;
     let at = session.now();
     let records = match listed {
         Ok(value) => Observation::Known { value, at },
-        Err(error @ WriteError::NotFound(_)) => return Err(explain(error, Right::READ)),
+        Err(error @ WriteError::NotFound(_)) => return Err(explain(error, Permission::READ)),
         Err(error) => {
             let kind = match &error {
                 WriteError::Forbidden(_) => FailureKind::Forbidden,
@@ -50,41 +50,45 @@ pub async fn run(common: &Common) -> anyhow::Result<Exit> {
             facts: &facts,
             lease: &lease,
             records: &records,
-            odd_records: &odd_records,
+            malformed_records: &malformed,
         },
         at,
     );
     match common.output {
-        Output::Text => terminal::data(&status(&report, common.paint()))?,
+        Output::Text => terminal::stdout(&status(&report, common.style()))?,
         Output::Json => terminal::json(&report)?,
     }
     Ok(match report.verdict {
-        StatusVerdict::Fine => Exit::Fine,
+        StatusVerdict::Fine => Exit::Success,
         StatusVerdict::Unknown => Exit::Unknown,
         StatusVerdict::Broken => Exit::Blocked,
-        StatusVerdict::Held => Exit::PersonNeeded,
+        StatusVerdict::Held => Exit::NeedsAttention,
     })
 }
 
 /// Records that the list left out, since it cannot understand them: what is left out must not look like what is not
 /// there.
-async fn odd_records(session: &Session, seen: &Listed<facts::Maintenance>, understood: &[Maintenance]) -> Vec<String> {
-    let mut odd = Vec::new();
-    for item in seen.known().into_iter().flatten() {
+async fn malformed_records(
+    session: &Session,
+    observed: &Listed<facts::Maintenance>,
+    parsed: &[Maintenance],
+) -> Vec<String> {
+    let mut malformed = Vec::new();
+    for item in observed.known().into_iter().flatten() {
         match item {
-            Item::Malformed(bad) => odd.push(bad.to_string()),
+            Item::Malformed(bad) => malformed.push(bad.to_string()),
             Item::Good(record) => {
                 let name = &record.metadata.name;
-                let over = record.phase.effective().is_terminal();
-                if over || understood.iter().any(|one| one.metadata.name.as_ref() == Some(name)) {
+                let finished = record.phase.effective().is_terminal();
+                if finished || parsed.iter().any(|one| one.metadata.name.as_ref() == Some(name)) {
                     continue;
                 }
                 // It may have been created or ended between the two lists.
                 if let Err(error @ WriteError::Server(_)) = session.records.get(name).await {
-                    odd.push(error.to_string());
+                    malformed.push(error.to_string());
                 }
             }
         }
     }
-    odd
+    malformed
 }

@@ -10,7 +10,7 @@ use crate::cli::{Common, Exit, Output, terminal, time};
 #[derive(Debug, Args)]
 pub struct Windows {
     /// Judge this instant instead of now, such as 2026-12-05T01:00:00Z
-    #[arg(long, value_name = "TIME", value_parser = time::instant)]
+    #[arg(long, value_name = "TIME", value_parser = time::parse_timestamp)]
     at: Option<Timestamp>,
 }
 
@@ -24,10 +24,10 @@ impl Windows {
         let (now, clock) = self.at.map_or_else(|| (machine_clock(), Clock::Machine), |at| (at, Clock::Given));
         let report = WindowsReport::new(&settings, now, clock);
         match common.output {
-            Output::Text => terminal::data(&output::windows(&report, common.paint()))?,
+            Output::Text => terminal::stdout(&output::windows(&report, common.style()))?,
             Output::Json => terminal::json(&report)?,
         }
-        Ok(Exit::Fine)
+        Ok(Exit::Success)
     }
 }
 

@@ -19,17 +19,19 @@ pub struct Document {
 }
 
 const ADD_OUTPUT: &str = "save the output of `kubectl get KIND -A -o yaml` (or `-o json`) instead, or remove the file";
-const AGAIN: &str = "save the output of kubectl again and let it finish";
+const SAVE_AGAIN: &str = "save the output of kubectl again and let it finish";
 
 /// The documents of a file. An empty file, a foreign one and a cut one are errors: nobody can tell what they lack.
 pub fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Document>, DumpError> {
     let text = text_of(path, bytes)?;
     let start = text.trim_start();
     let documents = match start.chars().next() {
-        None => return Err(DumpError::new(path, None, "is empty", format!("kubectl failed or was cut off: {AGAIN}"))),
+        None => {
+            return Err(DumpError::new(path, None, "is empty", format!("kubectl failed or was cut off: {SAVE_AGAIN}")));
+        }
         Some('{') => json(path, text)?,
         _ => {
-            reject_talk(path, text)?;
+            reject_human_output(path, text)?;
             yaml(path, text)?
         }
     };
@@ -40,39 +42,39 @@ pub fn parse(path: &Path, bytes: &[u8]) -> Result<Vec<Document>, DumpError> {
 }
 
 fn text_of<'a>(path: &Path, bytes: &'a [u8]) -> Result<&'a str, DumpError> {
-    let foreign = |problem: &str, help: &str| Err(DumpError::new(path, None, problem, help));
+    let invalid = |problem: &str, help: &str| Err(DumpError::new(path, None, problem, help));
     match bytes {
         [0xff, 0xfe, ..] | [0xfe, 0xff, ..] => {
-            return foreign("is UTF-16 text", "PowerShell's `>` writes that: use `| Out-File -Encoding utf8 FILE`");
+            return invalid("is UTF-16 text", "PowerShell's `>` writes that: use `| Out-File -Encoding utf8 FILE`");
         }
-        [0x1f, 0x8b, ..] => return foreign("is compressed with gzip", "unpack it first"),
+        [0x1f, 0x8b, ..] => return invalid("is compressed with gzip", "unpack it first"),
         _ => {}
     }
     let bytes = bytes.strip_prefix(b"\xef\xbb\xbf").unwrap_or(bytes);
     match std::str::from_utf8(bytes) {
         Ok(text) if !text.contains('\0') => Ok(text),
-        _ => foreign("is no text", ADD_OUTPUT),
+        _ => invalid("is no text", ADD_OUTPUT),
     }
 }
 
 /// Tells what kubectl writes for people from what it writes for programs.
-fn reject_talk(path: &Path, text: &str) -> Result<(), DumpError> {
+fn reject_human_output(path: &Path, text: &str) -> Result<(), DumpError> {
     let Some((index, first)) = text.lines().enumerate().find(|(_, line)| !line.trim().is_empty()) else {
         return Ok(());
     };
     let mut columns = first.split_whitespace();
     let table = matches!(columns.next(), Some("NAME" | "NAMESPACE" | "LAST"))
         && first.chars().all(|c| !c.is_lowercase() && c != ':');
-    let talk =
+    let message =
         ["Error from server", "error:", "Error:", "No resources found", "The connection to the server", "Unable to"]
             .iter()
             .find(|start| first.starts_with(**start));
     let line = Some(index + 1);
-    match (table, talk) {
+    match (table, message) {
         (true, _) => Err(DumpError::new(path, line, "is kubectl's table for people", "add `-o yaml` or `-o json`")),
         (_, Some(_)) => {
             let problem = format!("is a message of kubectl: {}", first.trim());
-            Err(DumpError::new(path, line, problem, format!("solve what it says, then {AGAIN}")))
+            Err(DumpError::new(path, line, problem, format!("solve what it says, then {SAVE_AGAIN}")))
         }
         _ => Ok(()),
     }
@@ -93,11 +95,16 @@ fn json(path: &Path, text: &str) -> Result<Vec<Document>, DumpError> {
             Some(Ok(value)) => documents.push(Document { line, value }),
             Some(Err(error)) if error.is_eof() => {
                 let problem = format!("ends in the middle of a JSON document that begins in line {line}");
-                return Err(DumpError::new(path, Some(error.line()), problem, format!("the file is cut: {AGAIN}")));
+                return Err(DumpError::new(
+                    path,
+                    Some(error.line()),
+                    problem,
+                    format!("the file is cut: {SAVE_AGAIN}"),
+                ));
             }
             Some(Err(error)) => {
                 let problem = format!("is no JSON: {error}");
-                return Err(DumpError::new(path, Some(error.line()), problem, AGAIN));
+                return Err(DumpError::new(path, Some(error.line()), problem, SAVE_AGAIN));
             }
         }
     }
@@ -105,12 +112,12 @@ fn json(path: &Path, text: &str) -> Result<Vec<Document>, DumpError> {
 
 fn yaml(path: &Path, text: &str) -> Result<Vec<Document>, DumpError> {
     let mut documents = Vec::new();
-    for (first_line, piece) in pieces(text) {
+    for (first_line, piece) in split_documents(text) {
         let value: Value = serde_saphyr::from_str_with_options(piece, yaml_options()).map_err(|error| {
             let within = error.location().map_or(1, |location| usize::try_from(location.line()).unwrap_or(1).max(1));
             let text = error.without_snippet().to_string();
             let problem = format!("is no YAML: {}", text.lines().next().unwrap_or_default());
-            let help = format!("the file may be cut or edited: {AGAIN}");
+            let help = format!("the file may be cut or edited: {SAVE_AGAIN}");
             DumpError::new(path, Some(first_line + within - 1), problem, help)
         })?;
         if !value.is_null() {
@@ -127,7 +134,7 @@ fn is_filler(line: &str) -> bool {
 }
 
 /// Splits at lines that begin with `---`: at column 0 it always begins a document, inside a block text too.
-fn pieces(text: &str) -> Vec<(usize, &str)> {
+fn split_documents(text: &str) -> Vec<(usize, &str)> {
     let mut pieces = Vec::new();
     let (mut begin, mut begin_line, mut offset) = (0, 1, 0);
     for (index, line) in text.split_inclusive('\n').enumerate() {
@@ -178,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn scalars_are_what_kubectl_means() {
+    fn parses_scalars_like_kubectl() {
         let rows: &[(&str, Value)] = &[
             ("true", json!(true)),
             ("\"true\"", json!("true")),
@@ -214,17 +221,17 @@ mod tests {
             ("{}", json!({})),
             ("[]", json!([])),
         ];
-        for (text, wanted) in rows {
+        for (text, expected) in rows {
             let got = read(&format!("value: {text}\n"));
-            assert_eq!(got.as_ref().map(|documents| &documents[0].1["value"]), Ok(wanted), "{text}");
+            assert_eq!(got.as_ref().map(|documents| &documents[0].1["value"]), Ok(expected), "{text}");
         }
     }
 
     #[test]
     fn block_text_keeps_its_lines() {
         let text = "data:\n  a: |\n    {\"x\": \"yes\"}\n    --- not a marker\n  b: |-\n    one\n    two\n  c: >-\n    one\n    two\n";
-        let wanted = json!({"data": {"a": "{\"x\": \"yes\"}\n--- not a marker\n", "b": "one\ntwo", "c": "one two"}});
-        assert_eq!(read(text), Ok(vec![(1, wanted)]));
+        let expected = json!({"data": {"a": "{\"x\": \"yes\"}\n--- not a marker\n", "b": "one\ntwo", "c": "one two"}});
+        assert_eq!(read(text), Ok(vec![(1, expected)]));
     }
 
     #[test]
@@ -249,7 +256,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_dump_says_so() {
+    fn rejects_files_that_are_not_dumps() {
         let rows: &[(&str, &[u8], &str)] = &[
             ("empty", b"", "f: is empty"),
             ("white space", b" \n\n", "f: is empty"),
@@ -272,9 +279,9 @@ mod tests {
             ("bad YAML", b"a: 1\nb: [1,\n", "f:2: is no YAML: unclosed bracket"),
             ("bad second YAML", b"a: 1\n---\nb: 1\nb: 2\n", "f:4: is no YAML: "),
         ];
-        for (name, bytes, wanted) in rows {
+        for (name, bytes, expected) in rows {
             let error = parse(Path::new("f"), bytes).expect_err(name).to_string();
-            assert!(error.starts_with(wanted), "{name}: wanted {wanted}\ngot {error}");
+            assert!(error.starts_with(expected), "{name}: wanted {expected}\ngot {error}");
         }
     }
 

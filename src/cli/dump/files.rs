@@ -26,10 +26,10 @@ impl Default for Limits {
 
 /// The file itself, or all files of a folder: with those of its folders, sorted by path, without dot files.
 pub fn list(path: &Path, limits: Limits) -> Result<Vec<PathBuf>, DumpError> {
-    let about = fs::metadata(path).map_err(|error| {
+    let metadata = fs::metadata(path).map_err(|error| {
         DumpError::new(path, None, error.to_string(), "name a file or a folder of `kubectl get KIND -A -o yaml` output")
     })?;
-    if !about.is_dir() {
+    if !metadata.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
     let mut found = Vec::new();
@@ -60,9 +60,9 @@ fn walk(folder: &Path, depth: usize, limits: Limits, found: &mut Vec<PathBuf>) -
         }
         let path = entry.path();
         // Follows links, since a mounted ConfigMap is a folder of links.
-        let about = fs::metadata(&path)
+        let metadata = fs::metadata(&path)
             .map_err(|error| DumpError::new(&path, None, error.to_string(), "remove it or make it readable"))?;
-        if about.is_dir() {
+        if metadata.is_dir() {
             walk(&path, depth + 1, limits, found)?;
         } else {
             found.push(path);
@@ -78,12 +78,12 @@ fn walk(folder: &Path, depth: usize, limits: Limits, found: &mut Vec<PathBuf>) -
 /// The bytes of a file.
 pub fn read(path: &Path, limits: Limits) -> Result<Vec<u8>, DumpError> {
     let unreadable = |error: std::io::Error| DumpError::new(path, None, error.to_string(), "make the file readable");
-    let about = fs::metadata(path).map_err(unreadable)?;
-    if !about.is_file() {
+    let metadata = fs::metadata(path).map_err(unreadable)?;
+    if !metadata.is_file() {
         return Err(DumpError::new(path, None, "is no regular file", "save the output of kubectl to a file first"));
     }
-    if about.len() > limits.file_bytes {
-        let problem = format!("has {} bytes, the limit is {}", about.len(), limits.file_bytes);
+    if metadata.len() > limits.file_bytes {
+        let problem = format!("has {} bytes, the limit is {}", metadata.len(), limits.file_bytes);
         return Err(DumpError::new(path, None, problem, "split it: one `kubectl get` a file and kind"));
     }
     fs::read(path).map_err(unreadable)
@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn every_limit_is_told_with_its_number() {
+    fn errors_name_the_exceeded_limit() {
         let folder = tempfile::tempdir().expect("a folder");
         for name in ["a", "b", "c"] {
             fs::write(folder.path().join(name), "12345").expect("written");

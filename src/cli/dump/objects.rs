@@ -18,19 +18,19 @@ pub struct Object {
     /// The document.
     pub value: Value,
     /// Where it was read: `file:line` of its document.
-    place: (PathBuf, usize),
+    location: (PathBuf, usize),
 }
 
 impl Object {
     /// A text of `metadata`.
-    pub fn part(&self, key: &str) -> Option<&str> {
-        part(&self.value, key)
+    pub fn metadata(&self, key: &str) -> Option<&str> {
+        metadata(&self.value, key)
     }
 
     /// `Kind namespace/name`
     pub fn name(&self, kind: &str) -> String {
-        let name = self.part("name").unwrap_or("without a name");
-        match self.part("namespace") {
+        let name = self.metadata("name").unwrap_or("without a name");
+        match self.metadata("namespace") {
             Some(namespace) if !namespace.is_empty() => format!("{kind} {namespace}/{name}"),
             _ => format!("{kind} {name}"),
         }
@@ -39,9 +39,9 @@ impl Object {
 
 /// What the dump says of a kind as a whole.
 #[derive(Debug)]
-pub enum Said {
+pub enum Coverage {
     /// Nothing.
-    Nothing,
+    Missing,
     /// There are objects of it, each by itself, and no list that tells whether there are others.
     Singles {
         /// The first of their files.
@@ -55,7 +55,7 @@ pub enum Said {
         file: PathBuf,
     },
     /// The API refused or failed, or the list is cut.
-    Refused {
+    Failed {
         /// How.
         kind: FailureKind,
         /// With the file's name.
@@ -67,7 +67,7 @@ pub enum Said {
 #[derive(Debug, Default)]
 pub struct Objects {
     by_source: BTreeMap<SourceId, Vec<Object>>,
-    said: BTreeMap<SourceId, Said>,
+    coverage: BTreeMap<SourceId, Coverage>,
     /// Index of an object by its kind, namespace and name.
     known: HashMap<(SourceId, String, String), usize>,
     /// API groups of the CRD list; none if the dump has no CRD list.
@@ -78,12 +78,12 @@ pub struct Objects {
 }
 
 /// Where a document stands.
-struct Place<'a> {
+struct Location<'a> {
     file: &'a Path,
     line: usize,
 }
 
-impl Place<'_> {
+impl Location<'_> {
     fn error(&self, problem: impl Into<String>, help: impl Into<String>) -> DumpError {
         DumpError::new(self.file, Some(self.line), problem, help)
     }
@@ -110,8 +110,8 @@ impl Objects {
     }
 
     /// What is said of a kind as a whole.
-    pub fn said(&self, spec: &SourceSpec) -> &Said {
-        self.said.get(&spec.id).unwrap_or(&Said::Nothing)
+    pub fn coverage(&self, spec: &SourceSpec) -> &Coverage {
+        self.coverage.get(&spec.id).unwrap_or(&Coverage::Missing)
     }
 
     /// API groups of the dump's CRD list, if it has one.
@@ -120,15 +120,15 @@ impl Objects {
     }
 
     /// Takes one document.
-    pub fn take(&mut self, file: &Path, document: Document, limits: Limits) -> Result<(), DumpError> {
-        let place = Place { file, line: document.line };
-        self.take_value(&place, document.value, false, limits)
+    pub fn add(&mut self, file: &Path, document: Document, limits: Limits) -> Result<(), DumpError> {
+        let location = Location { file, line: document.line };
+        self.add_value(&location, document.value, false, limits)
     }
 
     /// Takes a document, or an item of a list.
-    fn take_value(
+    fn add_value(
         &mut self,
-        place: &Place<'_>,
+        location: &Location<'_>,
         mut value: Value,
         listed: bool,
         limits: Limits,
@@ -138,30 +138,32 @@ impl Objects {
             _ if value.get("items").is_some() => {
                 let problem = "has items and no kind";
                 return Err(
-                    place.error(problem, "the file is cut (kubectl writes the kind after the items): save it again")
+                    location.error(problem, "the file is cut (kubectl writes the kind after the items): save it again")
                 );
             }
             _ => {
                 let help =
                     "save the output of `kubectl get KIND -A -o yaml` (or `-o json`) instead, or remove the file";
-                return Err(place.error("is no Kubernetes object: apiVersion and kind are missing", help));
+                return Err(location.error("is no Kubernetes object: apiVersion and kind are missing", help));
             }
         };
         if kind == "Status" && value.get("items").is_none() {
-            return self.take_status(place, &value);
+            return self.add_status(location, &value);
         }
         let items = value.get_mut("items").map(Value::take);
         match (kind.strip_suffix("List"), items) {
-            (Some(of), Some(items)) => self.take_list(place, &api_version, of, &value, items, limits),
-            (Some(_), None) => Err(place.error(format!("is a {kind} without items"), "the file is cut: save it again")),
-            (None, _) => self.take_object(place, api_version, &kind, value, listed, limits),
+            (Some(of), Some(items)) => self.add_list(location, &api_version, of, &value, items, limits),
+            (Some(_), None) => {
+                Err(location.error(format!("is a {kind} without items"), "the file is cut: save it again"))
+            }
+            (None, _) => self.add_object(location, api_version, &kind, value, listed, limits),
         }
     }
 
     /// Opens a list. `of` is empty for kubectl's own `List`, whose items name their kinds.
-    fn take_list(
+    fn add_list(
         &mut self,
-        place: &Place<'_>,
+        location: &Location<'_>,
         api_version: &str,
         of: &str,
         list: &Value,
@@ -172,28 +174,29 @@ impl Objects {
             Value::Array(items) => items,
             // Go writes a list without items as null.
             Value::Null => Vec::new(),
-            _ => return Err(place.error("has items that are no list", "save the output of kubectl again")),
+            _ => return Err(location.error("has items that are no list", "save the output of kubectl again")),
         };
         let typed = (!of.is_empty()).then(|| find(self.rows(), api_version, of)).flatten();
-        let named = find_by_file(self.rows(), place.file);
+        let named = find_by_file(self.rows(), location.file);
         if let Some(spec) = typed {
-            self.mark(spec.id, Said::Listed);
+            self.mark(spec.id, Coverage::Listed);
         } else if items.is_empty()
             && of.is_empty()
             && let Some(spec) = named
         {
-            self.mark(spec.id, Said::EmptyList { file: place.file.to_owned() });
+            self.mark(spec.id, Coverage::EmptyList { file: location.file.to_owned() });
         }
         // A page of a longer list: what follows is not in the dump.
         let is_page = list.pointer("/metadata/continue").and_then(Value::as_str).is_some_and(|next| !next.is_empty());
         if is_page && let Some(spec) = typed.or(named) {
-            let detail = format!("{} holds a page of a longer list (metadata.continue is set)", place.file.display());
-            self.mark(spec.id, Said::Refused { kind: FailureKind::Partial, detail });
+            let detail =
+                format!("{} holds a page of a longer list (metadata.continue is set)", location.file.display());
+            self.mark(spec.id, Coverage::Failed { kind: FailureKind::Partial, detail });
         }
         let is_crd = |api_version: &str, kind: &str| group_of(api_version) == CRD_GROUP && kind == CRD_KIND;
         if is_crd(api_version, of) || (!items.is_empty() && items.iter().all(|item| is_crd_item(item, is_crd))) {
             if !is_page {
-                self.take_crds(&items);
+                self.add_crds(&items);
             }
             if self.only.is_none_or(|row| row.kind != CRD_KIND) {
                 return Ok(());
@@ -201,28 +204,28 @@ impl Objects {
         }
         for item in items {
             if !item.is_object() {
-                return Err(place.error("has an item that is no object", "save the output of kubectl again"));
+                return Err(location.error("has an item that is no object", "save the output of kubectl again"));
             }
             match (text(&item, "apiVersion"), text(&item, "kind")) {
                 // Items of a typed list do not repeat what the list says.
                 (None, None) if !of.is_empty() => {
-                    self.take_object(place, api_version.to_owned(), of, item, true, limits)?;
+                    self.add_object(location, api_version.to_owned(), of, item, true, limits)?;
                 }
-                _ => self.take_value(place, item, true, limits)?,
+                _ => self.add_value(location, item, true, limits)?,
             }
         }
         Ok(())
     }
 
     /// Only a list tells which CRDs there are: a single CRD says nothing of the others.
-    fn take_crds(&mut self, items: &[Value]) {
+    fn add_crds(&mut self, items: &[Value]) {
         let groups = items.iter().filter_map(|item| item.pointer("/spec/group")?.as_str()).map(str::to_owned);
         self.crd_groups.get_or_insert_default().extend(groups);
     }
 
-    fn take_object(
+    fn add_object(
         &mut self,
-        place: &Place<'_>,
+        location: &Location<'_>,
         api_version: String,
         kind: &str,
         value: Value,
@@ -233,15 +236,22 @@ impl Objects {
         self.count += 1;
         if self.count > limits.objects {
             let problem = format!("brings the dump to more than {} objects", limits.objects);
-            return Err(place.error(problem, "dump one cluster only, and only the kinds that maint reads"));
+            return Err(location.error(problem, "dump one cluster only, and only the kinds that maint reads"));
         }
-        self.mark(spec.id, if listed { Said::Listed } else { Said::Singles { file: place.file.to_owned() } });
-        let object = Object { api_version, value, place: (place.file.to_owned(), place.line) };
+        self.mark(
+            spec.id,
+            if listed { Coverage::Listed } else { Coverage::Singles { file: location.file.to_owned() } },
+        );
+        let object = Object { api_version, value, location: (location.file.to_owned(), location.line) };
         let objects = self.by_source.entry(spec.id).or_default();
-        if let Some(name) = object.part("name") {
-            let key = (spec.id, object.part("namespace").unwrap_or_default().to_owned(), name.to_owned());
+        if let Some(name) = object.metadata("name") {
+            let key = (spec.id, object.metadata("namespace").unwrap_or_default().to_owned(), name.to_owned());
             if let Some(first) = self.known.get(&key).and_then(|index| objects.get(*index)) {
-                return if first.value == object.value { Ok(()) } else { Err(twice(place, &spec, first, &object)) };
+                return if first.value == object.value {
+                    Ok(())
+                } else {
+                    Err(duplicate_error(location, &spec, first, &object))
+                };
             }
             self.known.insert(key, objects.len());
         }
@@ -250,7 +260,7 @@ impl Objects {
     }
 
     /// A `Status` in place of a list: what the API said instead of an answer.
-    fn take_status(&mut self, place: &Place<'_>, status: &Value) -> Result<(), DumpError> {
+    fn add_status(&mut self, location: &Location<'_>, status: &Value) -> Result<(), DumpError> {
         let named = status.pointer("/details/kind").and_then(Value::as_str);
         let group = status.pointer("/details/group").and_then(Value::as_str).unwrap_or_default();
         // `details.kind` holds the plural resource name as a rule, the kind at times.
@@ -259,14 +269,14 @@ impl Objects {
             self.rows().iter().filter(|spec| spec.group == group).find(is_named).copied()
         });
         let Some(spec) =
-            by_details.or_else(|| if named.is_none() { find_by_file(self.rows(), place.file) } else { None })
+            by_details.or_else(|| if named.is_none() { find_by_file(self.rows(), location.file) } else { None })
         else {
             // A refusal of a kind that maint does not read is no loss.
             return if named.is_some() || self.only.is_some() {
                 Ok(())
             } else {
                 let help = "name the file after the resource, such as nodes.json or volumes.longhorn.io.json";
-                Err(place.error("is a Status that names no kind", help))
+                Err(location.error("is a Status that names no kind", help))
             };
         };
         let reason = text(status, "reason").unwrap_or("no reason");
@@ -277,23 +287,23 @@ impl Objects {
             _ => FailureKind::Server,
         };
         let message = text(status, "message").unwrap_or("no message");
-        let detail = format!("{} holds a Status {reason}: {message}", place.file.display());
-        self.mark(spec.id, Said::Refused { kind, detail });
+        let detail = format!("{} holds a Status {reason}: {message}", location.file.display());
+        self.mark(spec.id, Coverage::Failed { kind, detail });
         Ok(())
     }
 
     /// A refusal outlasts everything, a list outlasts what proves less.
-    fn mark(&mut self, source: SourceId, said: Said) {
-        let rank = |said: &Said| match said {
-            Said::Nothing => 0,
-            Said::EmptyList { .. } => 1,
-            Said::Singles { .. } => 2,
-            Said::Listed => 3,
-            Said::Refused { .. } => 4,
+    fn mark(&mut self, source: SourceId, coverage: Coverage) {
+        let rank = |coverage: &Coverage| match coverage {
+            Coverage::Missing => 0,
+            Coverage::EmptyList { .. } => 1,
+            Coverage::Singles { .. } => 2,
+            Coverage::Listed => 3,
+            Coverage::Failed { .. } => 4,
         };
-        let known = self.said.entry(source).or_insert(Said::Nothing);
-        if rank(&said) > rank(known) {
-            *known = said;
+        let known = self.coverage.entry(source).or_insert(Coverage::Missing);
+        if rank(&coverage) > rank(known) {
+            *known = coverage;
         }
     }
 }
@@ -305,24 +315,24 @@ fn is_crd_item(item: &Value, is_crd: impl Fn(&str, &str) -> bool) -> bool {
     matches!((text(item, "apiVersion"), text(item, "kind")), (Some(version), Some(kind)) if is_crd(version, kind))
 }
 
-fn twice(place: &Place<'_>, spec: &SourceSpec, first: &Object, second: &Object) -> DumpError {
-    let version = |object: &Object| object.part("resourceVersion").unwrap_or("none").to_owned();
+fn duplicate_error(location: &Location<'_>, spec: &SourceSpec, first: &Object, second: &Object) -> DumpError {
+    let version = |object: &Object| object.metadata("resourceVersion").unwrap_or("none").to_owned();
     let problem = format!(
         "{} differs from the one in {}:{} (resourceVersion {} and {})",
         second.name(spec.kind),
-        first.place.0.display(),
-        first.place.1,
+        first.location.0.display(),
+        first.location.1,
         version(second),
         version(first)
     );
-    place.error(problem, "the files are of different moments: keep those of one")
+    location.error(problem, "the files are of different moments: keep those of one")
 }
 
 fn text<'a>(value: &'a Value, key: &str) -> Option<&'a str> {
     value.get(key).and_then(Value::as_str)
 }
 
-fn part<'a>(value: &'a Value, key: &str) -> Option<&'a str> {
+fn metadata<'a>(value: &'a Value, key: &str) -> Option<&'a str> {
     value.get("metadata").and_then(|metadata| metadata.get(key)).and_then(Value::as_str)
 }
 

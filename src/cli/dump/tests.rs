@@ -137,14 +137,14 @@ fn a_list_is_read_in_every_form() {
             "failed partial: ",
         ),
     ];
-    for (name, files, wanted) in rows {
+    for (name, files, expected) in rows {
         let got = outcome::<Node>(&files, false, &Settings::default());
-        assert!(got.starts_with(wanted), "{name}: {got}");
+        assert!(got.starts_with(expected), "{name}: {got}");
     }
 }
 
 #[test]
-fn single_objects_count_if_a_person_says_that_there_are_no_others() {
+fn complete_accepts_single_objects() {
     let files = [
         ("x", format!("{}\n{}", node("a", "1"), node("b", "1"))),
         ("y.yaml", "---\n".to_owned() + &node("c", "1").to_string()),
@@ -160,7 +160,7 @@ fn yaml_of_kubectl() {
 }
 
 #[test]
-fn an_empty_list_proves_nothing_unless_a_person_says_so() {
+fn an_empty_list_is_unknown_without_complete() {
     let files = [("volumeattachments.yaml", list(&[])), ("nodes.json", list(&[node("a", "1")]))];
     let got = outcome::<VolumeAttachment>(&files, false, &Settings::default());
     assert!(got.starts_with("failed partial: ") && got.contains("/apis/storage.k8s.io/v1/volumeattachments"), "{got}");
@@ -227,9 +227,9 @@ fn a_kind_without_a_file() {
             "failed partial: no file in the dump has kind Volume (longhorn.io), and no CRD list",
         ),
     ];
-    for (name, files, wanted) in rows {
+    for (name, files, expected) in rows {
         let got = outcome::<Volume>(&files, false, &Settings::default());
-        assert!(got.starts_with(wanted), "{name}: {got}");
+        assert!(got.starts_with(expected), "{name}: {got}");
     }
     let got = outcome::<Pod>(&[("n", list(&[node("a", "1")]))], false, &Settings::default());
     assert_eq!(
@@ -239,7 +239,7 @@ fn a_kind_without_a_file() {
 }
 
 #[test]
-fn a_status_stands_for_its_kind() {
+fn a_status_fails_its_kind() {
     let volumes = || list(&[volume("v", "longhorn-system")]);
     let plain = |reason: &str, code: i64| {
         json!({"apiVersion": "v1", "kind": "Status", "reason": reason, "code": code, "message": "m"}).to_string()
@@ -266,9 +266,9 @@ fn a_status_stands_for_its_kind() {
         ("another group's", vec![("a", volumes()), ("b", forbidden("volumes", "other.io"))], "known 1 bad 0"),
         ("of no kind", vec![("x", plain("Forbidden", 403))], "error x:1: is a Status that names no kind"),
     ];
-    for (name, files, wanted) in rows {
+    for (name, files, expected) in rows {
         let got = outcome::<Volume>(&files, false, &Settings::default());
-        assert!(got.starts_with(wanted), "{name}: {got}");
+        assert!(got.starts_with(expected), "{name}: {got}");
     }
 }
 
@@ -309,9 +309,9 @@ fn errors_name_file_line_and_what_to_do() {
         ),
         ("an empty file among good ones", vec![("a", n("1")), ("b", String::new())], "b: is empty"),
     ];
-    for (name, files, wanted) in rows {
+    for (name, files, expected) in rows {
         let error = read(&files, false).expect_err(name);
-        assert!(error.starts_with(wanted), "{name}: {error}");
+        assert!(error.starts_with(expected), "{name}: {error}");
         assert!(error.contains("\n  help: "), "{name}: {error}");
     }
     let folder = tempfile::tempdir().expect("a folder");
@@ -372,14 +372,14 @@ fn a_node_that_renews_its_lease_must_be_in_the_dump() {
             "failed partial: the kubelet of b renews its Lease, and the dump has no Node b",
         ),
     ];
-    for (name, other, at, wanted) in rows {
+    for (name, other, at, expected) in rows {
         let nodes = if name == "both" { list(&[node(other, "1")]) } else { list(&[node("a", "1")]) };
         let mut leases = vec![lease(other, at)];
         if name != "both" {
             leases.push(lease("a", "2026-11-30T01:00:00Z"));
         }
         let got = outcome::<Node>(&[("n", nodes), ("l", list(&leases))], false, &Settings::default());
-        assert!(got.starts_with(wanted), "{name}: {got}");
+        assert!(got.starts_with(expected), "{name}: {got}");
     }
 }
 
@@ -396,7 +396,7 @@ fn the_newest_lease_is_the_clock() {
 }
 
 #[test]
-fn the_pods_of_daemon_sets_are_those_that_they_select() {
+fn selects_the_pods_of_daemon_sets() {
     let agent = |namespace: &str| {
         json!({"apiVersion": "apps/v1", "kind": "DaemonSet", "metadata": {"name": "cilium", "namespace": namespace},
                "spec": {"selector": {"matchLabels": {"k8s-app": "cilium"}}, "template": {"spec": {"containers": []}}},
@@ -431,9 +431,9 @@ fn the_pods_of_daemon_sets_are_those_that_they_select() {
             "failed partial: DaemonSet odd: status is missing: it may be the network agents'",
         ),
     ];
-    for (row, files, wanted) in rows {
+    for (row, files, expected) in rows {
         let got = outcome_of::<Pod>(&files, false, &Settings::default(), &Pod::NETWORK_AGENTS);
-        assert!(got.starts_with(wanted), "{row}: {got}");
+        assert!(got.starts_with(expected), "{row}: {got}");
     }
 }
 

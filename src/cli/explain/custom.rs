@@ -6,7 +6,7 @@ use maint_core::api::UnknownName;
 use maint_core::config::Settings;
 use maint_core::config::custom::CustomGate;
 use maint_core::gates::custom::REASONS;
-use maint_core::text::tame;
+use maint_core::text::sanitize;
 use serde_json::{Value, json};
 
 use super::super::Failure;
@@ -23,19 +23,19 @@ pub(super) fn explain(name: &str, settings: &Settings) -> Result<(String, Value)
     };
     let moments: Vec<&str> = gate.moments.iter().map(|moment| moment.as_str()).collect();
     let rows = [
-        ("asks", Some(asks(gate))),
+        ("asks", Some(summary(gate))),
         ("moments", Some(moments.join(", "))),
         ("within", Some(format!("{} s", gate.timeout_seconds))),
         ("policy", Some(gate.policy_in(settings).to_string())),
-        ("right", right(gate).map(|rule| rule.to_string())),
+        ("right", rbac_rule(gate).map(|rule| rule.to_string())),
         ("warning", gate.self_dependence(&gate.moments)),
     ];
     let mut text = format!("{}\n", gate.gate());
     for (key, value) in rows.into_iter().filter_map(|(key, value)| Some((key, value?))) {
-        let _ = writeln!(text, "  {key:8} {}", tame(&value));
+        let _ = writeln!(text, "  {key:8} {}", sanitize(&value));
     }
     for (index, line) in gate.runbook.trim().lines().enumerate() {
-        let _ = writeln!(text, "  {:8} {}", if index == 0 { "runbook" } else { "" }, tame(line));
+        let _ = writeln!(text, "  {:8} {}", if index == 0 { "runbook" } else { "" }, sanitize(line));
     }
     Ok((text + "  reasons\n" + &reasons(), json!({"kind": "Gate", "gate": describe(gate, settings)})))
 }
@@ -43,9 +43,9 @@ pub(super) fn explain(name: &str, settings: &Settings) -> Result<(String, Value)
 /// A gate for programs, with the keys of a built-in one and its own.
 pub(super) fn describe(gate: &CustomGate, settings: &Settings) -> Value {
     json!({
-        "id": gate.id, "doc": asks(gate), "moments": gate.moments, "reads": [], "reasons": REASONS,
+        "id": gate.id, "doc": summary(gate), "moments": gate.moments, "reads": [], "reasons": REASONS,
         "defaultPolicy": gate.policy, "policy": gate.policy_in(settings), "timeoutSeconds": gate.timeout_seconds,
-        "runbook": gate.runbook, "right": right(gate), "warning": gate.self_dependence(&gate.moments),
+        "runbook": gate.runbook, "right": rbac_rule(gate), "warning": gate.self_dependence(&gate.moments),
     })
 }
 
@@ -53,7 +53,7 @@ pub(super) fn describe(gate: &CustomGate, settings: &Settings) -> Value {
 pub(super) fn list(settings: &Settings) -> String {
     let mut text = format!("\nany custom gate\n{}", reasons());
     for gate in &settings.custom {
-        let _ = writeln!(text, "\n{} ({})\n  {}", gate.gate(), gate.policy_in(settings), tame(&asks(gate)));
+        let _ = writeln!(text, "\n{} ({})\n  {}", gate.gate(), gate.policy_in(settings), sanitize(&summary(gate)));
     }
     text
 }
@@ -62,12 +62,12 @@ fn reasons() -> String {
     REASONS.iter().flat_map(|reason| ["    ", reason.as_str(), "\n"]).collect()
 }
 
-fn asks(gate: &CustomGate) -> String {
-    gate.question().map(|question| question.to_string().replace('\n', " ")).unwrap_or_default()
+fn summary(gate: &CustomGate) -> String {
+    gate.check().map(|question| question.to_string().replace('\n', " ")).unwrap_or_default()
 }
 
 /// The rule of RBAC that it needs.
-fn right(gate: &CustomGate) -> Option<Value> {
-    let row = gate.cel.as_ref()?.row();
+fn rbac_rule(gate: &CustomGate) -> Option<Value> {
+    let row = gate.cel.as_ref()?.source_spec();
     Some(json!({"apiGroups": [row.group], "resources": [row.resource], "verbs": ["list"]}))
 }

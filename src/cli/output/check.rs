@@ -9,7 +9,7 @@ use serde::Serialize;
 /// What was asked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Question {
+pub struct CheckParameters {
     /// Name of the scope.
     pub scope: String,
     /// What follows for pods.
@@ -74,13 +74,13 @@ pub struct CheckReport {
     pub source: Origin,
     /// What was asked.
     #[serde(flatten)]
-    pub question: Question,
+    pub question: CheckParameters,
     /// The worst answer over all nodes.
     pub verdict: Verdict,
     /// The nodes, in the order of the API's list.
     pub nodes: Vec<NodeReport>,
     /// What this input could not answer. It does not count for the verdict.
-    pub not_asked: Vec<NotAsked>,
+    pub not_asked: Vec<SkippedSource>,
 }
 
 /// The answer for one node.
@@ -98,7 +98,7 @@ pub struct NodeReport {
 /// One source that this input could not answer.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct NotAsked {
+pub struct SkippedSource {
     /// The source.
     pub source: SourceId,
     /// What it would have told.
@@ -114,11 +114,11 @@ impl CheckReport {
         generated_at: Timestamp,
         now: Timestamp,
         source: Origin,
-        question: Question,
-        answers: Vec<(String, Vec<Finding>)>,
+        question: CheckParameters,
+        results: Vec<(String, Vec<Finding>)>,
         not_asked: &[SourceId],
     ) -> Self {
-        let nodes: Vec<NodeReport> = answers
+        let nodes: Vec<NodeReport> = results
             .into_iter()
             .map(|(name, findings)| NodeReport {
                 name,
@@ -138,12 +138,12 @@ impl CheckReport {
             question,
             verdict,
             nodes,
-            not_asked: not_asked.iter().filter_map(|source| NotAsked::of(*source, moment)).collect(),
+            not_asked: not_asked.iter().filter_map(|source| SkippedSource::of(*source, moment)).collect(),
         }
     }
 }
 
-impl NotAsked {
+impl SkippedSource {
     /// The entry of a source, unless no gate of the moment reads it.
     pub(super) fn of(source: SourceId, moment: Moment) -> Option<Self> {
         let what = match source {

@@ -1,10 +1,10 @@
 //! DNS over a run, as lines of its story and of a window's report.
 
 use maint_core::api::record::{DnsEvent, DnsRecord};
-use maint_core::text::tame;
+use maint_core::text::sanitize;
 
 /// All figures in one line.
-pub(super) fn figures(dns: &DnsRecord) -> String {
+pub(super) fn summary(dns: &DnsRecord) -> String {
     let unwatched = match dns.unwatched_seconds {
         0 => String::new(),
         seconds => format!("; not watched for {seconds} s, in which a short gap may have been missed"),
@@ -24,5 +24,5 @@ pub(super) fn rows(dns: &DnsRecord) -> Vec<Vec<String>> {
         lines.insert(DnsRecord::EVENTS_AT_EACH_END.min(lines.len()), format!("and {} more", dns.events_left_out));
     }
     lines.extend(dns.counted_until.iter().map(|until| format!("{until}  counted until here")));
-    std::iter::once(figures(dns)).chain(lines).map(|line| vec![tame(&line)]).collect()
+    std::iter::once(summary(dns)).chain(lines).map(|line| vec![sanitize(&line)]).collect()
 }

@@ -2,12 +2,12 @@
 
 use jiff::Timestamp;
 use maint_core::api::{Evidence, Reason, Status, Verdict, names};
-use maint_core::doctor::{Answer, Family, FamilyId};
-use maint_core::text::tame;
+use maint_core::doctor::{CheckResult, Family, FamilyId};
+use maint_core::text::sanitize;
 use serde::Serialize;
 
 use super::check::Origin;
-use super::paint::Paint;
+use super::style::Style;
 use super::text::push;
 
 /// Pieces of evidence that text shows an answer; all of them are in the JSON.
@@ -63,10 +63,10 @@ pub struct FindingReport {
     pub hint: Option<String>,
 }
 
-impl From<Answer> for FindingReport {
-    fn from(answer: Answer) -> Self {
+impl From<CheckResult> for FindingReport {
+    fn from(answer: CheckResult) -> Self {
         // Without `..`, so that a new field cannot be forgotten.
-        let Answer { status, reason, message, evidence, remedy } = answer;
+        let CheckResult { status, reason, message, evidence, remedy } = answer;
         Self { status, reason, message, evidence, remedy, hint: reason.map(|reason| format!("maint explain {reason}")) }
     }
 }
@@ -78,14 +78,14 @@ impl DoctorReport {
         generated_at: Timestamp,
         now: Timestamp,
         source: Origin,
-        answers: Vec<(&'static Family, Vec<Answer>)>,
+        results: Vec<(&'static Family, Vec<CheckResult>)>,
     ) -> Self {
-        let checks: Vec<CheckReport> = answers
+        let checks: Vec<CheckReport> = results
             .into_iter()
-            .map(|(family, answers)| CheckReport {
+            .map(|(family, results)| CheckReport {
                 id: family.id,
                 doc: family.doc,
-                findings: answers.into_iter().map(FindingReport::from).collect(),
+                findings: results.into_iter().map(FindingReport::from).collect(),
             })
             .collect();
         let worst = checks.iter().flat_map(|check| &check.findings).map(|finding| finding.status).max();
@@ -112,23 +112,23 @@ impl DoctorReport {
 
 /// The text of a visit.
 #[must_use]
-pub fn doctor(report: &DoctorReport, paint: Paint) -> String {
-    let mut text = format!("{}\n", headline(report, paint));
+pub fn doctor(report: &DoctorReport, style: Style) -> String {
+    let mut text = format!("{}\n", headline(report, style));
     let now = report.now.strftime("%Y-%m-%dT%H:%M:%SZ");
     let source = &report.source;
     let context = format!("{} {}, judged at {now} ({})", source.kind, source.name, source.clock.describe());
-    push(&mut text, &format!("  {}", paint.dim(&tame(&context))));
+    push(&mut text, &format!("  {}", style.dim(&sanitize(&context))));
     for check in &report.checks {
         push(&mut text, "");
         push(&mut text, &format!("{}: {}", check.id, check.doc));
         for finding in &check.findings {
-            one(&mut text, finding, paint);
+            push_finding(&mut text, finding, style);
         }
     }
     text
 }
 
-fn headline(report: &DoctorReport, paint: Paint) -> String {
+fn headline(report: &DoctorReport, style: Style) -> String {
     let (blocks, unknowns, warnings) =
         (report.count(Status::Block), report.count(Status::Unknown), report.count(Status::Warn));
     let some = |count: usize, one: &str, many: &str| match count {
@@ -136,7 +136,7 @@ fn headline(report: &DoctorReport, paint: Paint) -> String {
         1 => Some(format!("1 {one}")),
         count => Some(format!("{count} {many}")),
     };
-    let (status, word) = match report.verdict {
+    let (status, label) = match report.verdict {
         Verdict::Blocked => (Status::Block, "NOT READY"),
         Verdict::Unknown => (Status::Unknown, "UNKNOWN"),
         Verdict::Clear => (Status::Pass, "READY"),
@@ -149,24 +149,24 @@ fn headline(report: &DoctorReport, paint: Paint) -> String {
     .into_iter()
     .flatten()
     .collect();
-    let told = if parts.is_empty() { "nothing to change".to_owned() } else { parts.join(", ") };
-    format!("{}: {told}", paint.status(status, word))
+    let summary = if parts.is_empty() { "nothing to change".to_owned() } else { parts.join(", ") };
+    format!("{}: {summary}", style.status(status, label))
 }
 
-fn one(text: &mut String, finding: &FindingReport, paint: Paint) {
-    let indent = " ".repeat(2 + paint.mark_width() + 1);
+fn push_finding(text: &mut String, finding: &FindingReport, style: Style) {
+    let indent = " ".repeat(2 + style.mark_width() + 1);
     let reason = finding.reason.map_or_else(String::new, |reason| format!("{reason}: "));
-    push(text, &format!("  {} {reason}{}", paint.mark(finding.status), tame(&finding.message)));
+    push(text, &format!("  {} {reason}{}", style.mark(finding.status), sanitize(&finding.message)));
     if matches!(finding.status, Status::Pass | Status::NotApplicable) {
         return;
     }
     for evidence in finding.evidence.iter().take(EVIDENCE_LINES) {
         let Evidence { object, field, value, wanted } = evidence;
-        let seen = tame(&format!("{object}: {field} is {value}, wanted {wanted}"));
-        push(text, &format!("{indent}{}", paint.dim(&seen)));
+        let line = sanitize(&format!("{object}: {field} is {value}, wanted {wanted}"));
+        push(text, &format!("{indent}{}", style.dim(&line)));
     }
     for remedy in &finding.remedy {
-        push(text, &format!("{indent}{}", tame(remedy)));
+        push(text, &format!("{indent}{}", sanitize(remedy)));
     }
     if let Some(hint) = &finding.hint {
         push(text, &format!("{indent}{hint}"));
@@ -180,12 +180,12 @@ mod tests {
     use super::super::check::Clock;
     use super::*;
 
-    fn answer(status: Status) -> Answer {
-        Answer { status, reason: None, message: "m".into(), evidence: vec![], remedy: vec![] }
+    fn answer(status: Status) -> CheckResult {
+        CheckResult { status, reason: None, message: "m".into(), evidence: vec![], remedy: vec![] }
     }
 
     #[test]
-    fn the_worst_answer_is_the_verdict() {
+    fn verdict_is_the_worst_status() {
         let rows: [(&[Status], Verdict, &str); 6] = [
             (&[Status::Pass, Status::NotApplicable], Verdict::Clear, "READY: nothing to change"),
             (&[Status::Warn, Status::Warn], Verdict::Clear, "READY: 2 warnings"),
@@ -201,10 +201,10 @@ mod tests {
         for (statuses, verdict, headline) in rows {
             let origin = Origin { kind: "dump", name: "d".into(), clock: Clock::Given };
             let now: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
-            let answers = statuses.iter().copied().map(answer).collect();
-            let report = DoctorReport::new(now, now, origin, vec![(&FAMILIES[0], answers)]);
+            let results = statuses.iter().copied().map(answer).collect();
+            let report = DoctorReport::new(now, now, origin, vec![(&FAMILIES[0], results)]);
             assert_eq!(report.verdict, verdict, "{statuses:?}");
-            assert!(doctor(&report, Paint::PLAIN).starts_with(&format!("{headline}\n")), "{statuses:?}");
+            assert!(doctor(&report, Style::PLAIN).starts_with(&format!("{headline}\n")), "{statuses:?}");
         }
     }
 }

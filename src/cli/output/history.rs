@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use maint_core::api::record::Maintenance;
 use maint_core::api::{Lenient, Phase, Time, names};
 use maint_core::report::length;
-use maint_core::text::tame;
+use maint_core::text::sanitize;
 use serde::Serialize;
 
 use super::table::table;
@@ -55,15 +55,15 @@ impl History {
     /// The newest `limit` records, of one node if it is named.
     #[must_use]
     pub fn new(records: &[Maintenance], node: Option<&str>, limit: usize, now: Timestamp) -> Self {
-        let mut wanted: Vec<&Maintenance> =
+        let mut expected: Vec<&Maintenance> =
             records.iter().filter(|record| node.is_none_or(|node| record.spec.node_name == node)).collect();
-        wanted.sort_by_key(|record| (std::cmp::Reverse(created(record)), record.metadata.name.clone()));
-        let left_out = wanted.len().saturating_sub(limit);
+        expected.sort_by_key(|record| (std::cmp::Reverse(created(record)), record.metadata.name.clone()));
+        let left_out = expected.len().saturating_sub(limit);
         Self {
             api_version: names::OUTPUT_API_VERSION,
             kind: "History",
             generated_at: now,
-            items: wanted.into_iter().take(limit).map(HistoryEntry::of).collect(),
+            items: expected.into_iter().take(limit).map(HistoryEntry::of).collect(),
             left_out,
         }
     }
@@ -109,12 +109,12 @@ pub fn history(report: &History) -> String {
             if item.outcome.is_empty() { item.phase.to_string() } else { format!("{} ({})", item.phase, item.outcome) };
         rows.push(vec![
             item.created.map_or_else(|| "-".to_owned(), |at| at.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()),
-            tame(&item.name),
-            tame(&item.node),
-            tame(&item.scope),
-            tame(&result),
+            sanitize(&item.name),
+            sanitize(&item.node),
+            sanitize(&item.scope),
+            sanitize(&result),
             item.seconds.map_or_else(|| "-".to_owned(), length),
-            tame(&item.message),
+            sanitize(&item.message),
         ]);
     }
     let mut text = table(&rows);
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn newest_first_and_as_many_as_wanted() {
+    fn sorts_newest_first_and_applies_the_limit() {
         let records = [
             named("a", "worker1", "Succeeded", "01:00:00"),
             named("c", "worker2", "Draining", "01:10:00"),
@@ -153,8 +153,8 @@ mod tests {
             ("of a node", Some("worker1"), 10, &["b", "a"]),
             ("of no node", Some("worker9"), 10, &[]),
         ];
-        for (row, node, limit, wanted) in rows {
-            assert_eq!(names(node, limit), wanted, "{row}");
+        for (row, node, limit, expected) in rows {
+            assert_eq!(names(node, limit), expected, "{row}");
         }
     }
 
@@ -165,12 +165,12 @@ mod tests {
             named("c", "worker2", "Draining", "01:10:00"),
             named("d", "worker2", "Failed", "00:10:00"),
         ];
-        let wanted = "  CREATED               NAME  NODE     SCOPE   RESULT     TOOK      MESSAGE
+        let expected = "  CREATED               NAME  NODE     SCOPE   RESULT     TOOK      MESSAGE
   2026-11-30T01:10:00Z  c     worker2  reboot  Draining   -         m
   2026-11-30T01:00:00Z  a     worker1  reboot  Succeeded  00:20:00  m
   and 1 older ones: --limit shows more
 ";
-        assert_eq!(history(&History::new(&records, None, 2, at("02:00:00"))), wanted);
+        assert_eq!(history(&History::new(&records, None, 2, at("02:00:00"))), expected);
         assert_eq!(history(&History::new(&[], None, 2, at("02:00:00"))), "no records\n");
     }
 }

@@ -2,33 +2,33 @@
 
 use jiff::Timestamp;
 use maint_core::api::record::{KuredRecord, Maintenance, MaintenanceStatus};
-use maint_core::api::{Asked, Document, QuestionSource, Time, names};
-use maint_core::report::kured::{is_kureds, known, waits_for};
+use maint_core::api::{Document, LastQuery, QueryOrigin, Time, names};
+use maint_core::report::kured::{kured_status, uses_kured, waits_for};
 use maint_core::report::length;
-use maint_core::text::tame;
+use maint_core::text::sanitize;
 
 /// The last question that somebody heard.
-fn asked(record: &Maintenance) -> Option<Asked> {
-    Asked::parse(record.metadata.annotations.as_ref()?.get(names::ANNOTATION_ASKED)?).ok()
+fn last_query(record: &Maintenance) -> Option<LastQuery> {
+    LastQuery::parse(record.metadata.annotations.as_ref()?.get(names::ANNOTATION_ASKED)?).ok()
 }
 
 /// Whether a run that is over still holds kured's lock, since a withdrawn grant is not known to be spent.
-pub(super) fn left_behind(record: &Maintenance) -> bool {
-    record.phase().is_terminal() && known(record).is_some_and(|(_, kured)| kured.closing.is_some())
+pub(super) fn still_holds_lock(record: &Maintenance) -> bool {
+    record.phase().is_terminal() && kured_status(record).is_some_and(|(_, kured)| kured.closing.is_some())
 }
 
 /// The rows of the section `kured` of a story: what, and what is known of it.
 pub(super) fn rows(record: &Maintenance, now: Timestamp) -> Vec<Vec<String>> {
     let mut rows: Vec<Vec<String>> = Vec::new();
-    let mut row = |what: &str, text: String| rows.push(vec![what.to_owned(), tame(&text)]);
-    if let Some(asked) = asked(record) {
+    let mut row = |what: &str, text: String| rows.push(vec![what.to_owned(), sanitize(&text)]);
+    if let Some(asked) = last_query(record) {
         let elsewhere = match asked.source {
-            QuestionSource::Kured => "",
-            QuestionSource::Elsewhere => ", from an address that is not kured's",
+            QueryOrigin::Kured => "",
+            QueryOrigin::Elsewhere => ", from an address that is not kured's",
         };
         row("asked", format!("{}, answered `{}`{elsewhere}", asked.at, asked.answer));
     }
-    let Some((status, kured)) = known(record) else { return rows };
+    let Some((status, kured)) = kured_status(record) else { return rows };
     if kured.period_seconds > 0 {
         row("looks", format!("every {} s", kured.period_seconds));
     }
@@ -46,15 +46,15 @@ pub(super) fn rows(record: &Maintenance, now: Timestamp) -> Vec<Vec<String>> {
     if let Some(lock) = lock(record, kured, now) {
         row("lock", lock);
     }
-    let waits = waits_for(record).map(|wait| wait.shown(now));
-    if let Some(waits) = waits.or_else(|| awaited(record, kured)) {
+    let waits = waits_for(record).map(|wait| wait.describe(now));
+    if let Some(waits) = waits.or_else(|| release_condition(record, kured)) {
         row("awaited", waits);
     }
     rows
 }
 
 fn grant(record: &Maintenance, status: &MaintenanceStatus, kured: &KuredRecord) -> Option<String> {
-    if !is_kureds(record) {
+    if !uses_kured(record) {
         return None;
     }
     let times = match kured.grants {
@@ -95,7 +95,7 @@ fn lock(record: &Maintenance, kured: &KuredRecord, now: Timestamp) -> Option<Str
 }
 
 /// What ends what is left of a run that is over.
-fn awaited(record: &Maintenance, kured: &KuredRecord) -> Option<String> {
+fn release_condition(record: &Maintenance, kured: &KuredRecord) -> Option<String> {
     kured.closing.as_ref()?;
     let node = &record.spec.node_name;
     Some(format!(

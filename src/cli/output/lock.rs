@@ -3,13 +3,13 @@
 use jiff::Timestamp;
 use maint_core::api::{Status, names};
 use maint_core::kured::lock::{Format, MANUAL};
-use maint_core::kured::{Holder, Place, Seen};
-use maint_core::text::tame;
+use maint_core::kured::{Holder, LockLocation, ObservedLock};
+use maint_core::text::sanitize;
 use serde::Serialize;
 
 use super::check::Origin;
-use super::paint::Paint;
-use super::text::{push, since};
+use super::style::Style;
+use super::text::{format_age, push};
 
 /// All locks.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -83,17 +83,22 @@ pub struct HolderReport {
 impl LockReport {
     /// Builds the report.
     #[must_use]
-    pub fn new(generated_at: Timestamp, now: Timestamp, source: Origin, locks: Vec<(Place, Seen)>) -> Self {
-        let locks = locks.into_iter().map(|(place, seen)| LockEntryReport::new(place, seen)).collect();
+    pub fn new(
+        generated_at: Timestamp,
+        now: Timestamp,
+        source: Origin,
+        locks: Vec<(LockLocation, ObservedLock)>,
+    ) -> Self {
+        let locks = locks.into_iter().map(|(place, observed)| LockEntryReport::new(place, observed)).collect();
         Self { api_version: names::OUTPUT_API_VERSION, kind: "LockReport", generated_at, now, source, locks }
     }
 }
 
 impl LockEntryReport {
-    pub(super) fn new(place: Place, seen: Seen) -> Self {
-        let format_fits = place.format_fits();
-        let Place { namespace, name, key, text, concurrency, .. } = place;
-        let Seen { format, garbage, holders, consequence } = seen;
+    pub(super) fn new(place: LockLocation, observed: ObservedLock) -> Self {
+        let format_fits = place.format_matches();
+        let LockLocation { namespace, name, key, text, concurrency, .. } = place;
+        let ObservedLock { format, parse_error: garbage, holders, consequence } = observed;
         Self {
             namespace,
             daemon_set: name,
@@ -114,15 +119,15 @@ impl LockEntryReport {
 
 impl From<Holder> for HolderReport {
     fn from(holder: Holder) -> Self {
-        let ghost = holder.is_ghost();
-        let Holder { name, node_exists, expired, created, ttl_seconds, unschedulable, ours, record } = holder;
+        let ghost = holder.is_orphaned();
+        let Holder { name, node_exists, expired, created, ttl_seconds, unschedulable, is_maint: ours, record } = holder;
         Self { name, node_exists, ghost, expired, created, ttl_seconds, unschedulable, ours, record }
     }
 }
 
 /// The text of the locks.
 #[must_use]
-pub fn lock(report: &LockReport, paint: Paint) -> String {
+pub fn lock(report: &LockReport, style: Style) -> String {
     if report.locks.is_empty() {
         return "kured is not installed, and left no lock behind\n".to_owned();
     }
@@ -131,7 +136,7 @@ pub fn lock(report: &LockReport, paint: Paint) -> String {
         if index > 0 {
             text.push('\n');
         }
-        let (status, word) = match (&lock.unreadable, lock.format_fits, lock.holders.is_empty()) {
+        let (status, label) = match (&lock.unreadable, lock.format_fits, lock.holders.is_empty()) {
             (Some(_), _, _) => (Status::Block, "UNREADABLE"),
             (None, false, _) => (Status::Block, "WRONG FORMAT"),
             (None, true, true) => (Status::Pass, "FREE"),
@@ -139,23 +144,23 @@ pub fn lock(report: &LockReport, paint: Paint) -> String {
         };
         let place = format!("DaemonSet {}/{}, {}", lock.namespace, lock.daemon_set, lock.annotation);
         let format = lock.format.map_or_else(String::new, |format| format!(", format {format}"));
-        push(&mut text, &format!("{} {}", paint.status(status, word), tame(&place)));
-        push(&mut text, &format!("  {}", paint.dim(&format!("--concurrency {}{format}", lock.concurrency))));
+        push(&mut text, &format!("{} {}", style.status(status, label), sanitize(&place)));
+        push(&mut text, &format!("  {}", style.dim(&format!("--concurrency {}{format}", lock.concurrency))));
         for holder in &lock.holders {
-            push(&mut text, &format!("  {}", tame(&one(holder, report.now))));
+            push(&mut text, &format!("  {}", sanitize(&describe_holder(holder, report.now))));
         }
         if let Some(why) = &lock.unreadable {
-            push(&mut text, &format!("  it {}: {}", tame(why), tame(lock.text.as_deref().unwrap_or_default())));
+            push(&mut text, &format!("  it {}: {}", sanitize(why), sanitize(lock.text.as_deref().unwrap_or_default())));
         }
-        push(&mut text, &format!("  {}", tame(&lock.consequence)));
+        push(&mut text, &format!("  {}", sanitize(&lock.consequence)));
         if let Some(command) = remedy(lock, report.locks.len() > 1) {
-            push(&mut text, &format!("  {}", tame(&command)));
+            push(&mut text, &format!("  {}", sanitize(&command)));
         }
     }
     text
 }
 
-fn one(holder: &HolderReport, now: Timestamp) -> String {
+fn describe_holder(holder: &HolderReport, now: Timestamp) -> String {
     let who = match holder {
         HolderReport { record: Some(record), .. } => format!("{}: the run {record} of maint", holder.name),
         HolderReport { ours: true, .. } => format!("{}: a run of maint that is gone", holder.name),
@@ -163,7 +168,8 @@ fn one(holder: &HolderReport, now: Timestamp) -> String {
         _ if holder.name == MANUAL => format!("{}: a person, by hand", holder.name),
         _ => format!("{}: node", holder.name),
     };
-    let age = holder.created.map_or_else(|| ", no time given".to_owned(), |at| format!(", since {}", since(at, now)));
+    let age =
+        holder.created.map_or_else(|| ", no time given".to_owned(), |at| format!(", since {}", format_age(at, now)));
     let expired = if holder.expired { ", expired" } else { "" };
     let cordoned = if holder.unschedulable == Some(true) { ", stays cordoned" } else { "" };
     format!("{who}{age}{expired}{cordoned}")

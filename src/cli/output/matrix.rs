@@ -10,20 +10,20 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use maint_core::api::names;
 use maint_core::facts::{Listed, Node, Observation, TriState};
-use maint_core::matrix::diagnosis::{Context, Diagnosis, Problem, Seen, Shape, diagnose};
-use maint_core::matrix::history::courses;
+use maint_core::matrix::diagnosis::{Context, Diagnosis, ObservedCell, Problem, Shape, diagnose};
+use maint_core::matrix::history::path_histories;
 use maint_core::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness, caveats};
-use maint_core::state::GreenMatrix;
-use maint_core::text::tame;
+use maint_core::state::HealthyMatrix;
+use maint_core::text::sanitize;
 use serde::Serialize;
 
-pub use text::{Style, text};
+pub use text::{MatrixStyle, text};
 
 maint_core::api::names! {
     /// What the matrix says as a whole.
     MatrixVerdict, "matrix verdict", {
         /// Every pair that was asked is whole, and every expected API server ready.
-        Whole = "whole",
+        Healthy = "whole",
         /// A pair is broken, a kubelet unhealthy, or an API server not ready.
         Broken = "broken",
         /// Nothing is known to be broken, and something could not be judged.
@@ -36,7 +36,7 @@ impl MatrixVerdict {
     #[must_use]
     pub const fn exit_code(self) -> u8 {
         match self {
-            Self::Whole => 0,
+            Self::Healthy => 0,
             Self::Broken => 3,
             Self::Unknown => 4,
         }
@@ -55,19 +55,19 @@ pub struct Sweeps<'a> {
     /// Nodes, where they were read: whether they are Ready tells a dead kubelet from a tunnel.
     pub nodes: &'a Listed<Node>,
     /// The last full green sweep that the service remembers, in ConfigMap `maint-state`.
-    pub last_green: Option<&'a GreenMatrix>,
+    pub last_green: Option<&'a HealthyMatrix>,
     /// Only this node's column, and its row if it runs an API server, are shown and judged.
     pub only: Option<&'a str>,
 }
 
 /// What an earlier sweep said by itself.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Past {
+pub struct EarlierSweep {
     verdict: MatrixVerdict,
     what: String,
 }
 
-impl From<&MatrixReport> for Past {
+impl From<&MatrixReport> for EarlierSweep {
     fn from(report: &MatrixReport) -> Self {
         let not_ready = |server: &&ApiServer| server.readiness != Readiness::Ready;
         let server = || {
@@ -139,11 +139,11 @@ pub struct MatrixReport {
     pub node: Option<String>,
     /// The last full green sweep that the service remembers.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub last_green: Option<GreenMatrix>,
+    pub last_green: Option<HealthyMatrix>,
 }
 
 /// Pairs that text spells out; all of them are in the JSON.
-const PAIR_LINES: usize = 30;
+const MAX_PATH_LINES: usize = 30;
 
 impl MatrixReport {
     /// Makes the report.
@@ -151,9 +151,10 @@ impl MatrixReport {
     pub fn new(sweeps: &Sweeps<'_>, source: String, generated_at: Timestamp) -> Self {
         let mut problems = Vec::new();
         let servers = known(sweeps.api_servers, "the expected API servers", &mut problems);
-        let matrix =
-            known(sweeps.matrix, "the matrix", &mut problems).map(|matrix| about(matrix, sweeps.only, servers));
-        let earlier: Vec<Matrix> = sweeps.earlier.iter().map(|matrix| about(matrix, sweeps.only, servers)).collect();
+        let matrix = known(sweeps.matrix, "the matrix", &mut problems)
+            .map(|matrix| filter_by_node(matrix, sweeps.only, servers));
+        let earlier: Vec<Matrix> =
+            sweeps.earlier.iter().map(|matrix| filter_by_node(matrix, sweeps.only, servers)).collect();
         let api_servers = servers.cloned().unwrap_or_default();
         let diagnosis = matrix.as_ref().map(|matrix| diagnosis(matrix, &earlier, sweeps));
         let (shape, suspects) = diagnosis.map_or((Shape::Unknown, Vec::new()), |found| (found.shape, found.problems));
@@ -169,7 +170,7 @@ impl MatrixReport {
         if problems.is_empty() && matrix.cells.is_empty() {
             problems.push("no pair was asked".to_owned());
         }
-        let counts = count(&matrix.cells, pairs_of(&matrix, sweeps.only, &api_servers));
+        let counts = count(&matrix.cells, path_count(&matrix, sweeps.only, &api_servers));
         let was_broken = suspects.iter().any(Problem::is_broken);
         let verdict = verdict(&counts, &api_servers, &problems, was_broken);
         problems.dedup();
@@ -206,14 +207,14 @@ impl MatrixReport {
 
     /// Lets earlier sweeps count: the worst verdict of all is the answer. What the last sweep does not show is told.
     #[must_use]
-    pub fn counting(mut self, past: &[Past]) -> Self {
-        let badness = |verdict: MatrixVerdict| match verdict {
-            MatrixVerdict::Whole => 0,
+    pub fn with_earlier_sweeps(mut self, past: &[EarlierSweep]) -> Self {
+        let severity = |verdict: MatrixVerdict| match verdict {
+            MatrixVerdict::Healthy => 0,
             MatrixVerdict::Unknown => 1,
             MatrixVerdict::Broken => 2,
         };
-        let Some(worst) = past.iter().max_by_key(|past| badness(past.verdict)) else { return self };
-        if badness(worst.verdict) > badness(self.verdict) {
+        let Some(worst) = past.iter().max_by_key(|past| severity(past.verdict)) else { return self };
+        if severity(worst.verdict) > severity(self.verdict) {
             self.verdict = worst.verdict;
             self.problems.push(format!("an earlier sweep was {}: {}", worst.verdict, worst.what));
         }
@@ -222,7 +223,7 @@ impl MatrixReport {
 }
 
 /// A sweep without the pairs that have no end on the node.
-fn about(matrix: &Matrix, node: Option<&str>, servers: Option<&Vec<ApiServer>>) -> Matrix {
+fn filter_by_node(matrix: &Matrix, node: Option<&str>, servers: Option<&Vec<ApiServer>>) -> Matrix {
     let mut matrix = matrix.clone();
     if let Some(node) = node {
         matrix.cells.retain(|cell| cell.node == node || runs_on(servers, &cell.server, node));
@@ -237,7 +238,7 @@ fn runs_on(servers: Option<&Vec<ApiServer>>, server: &str, node: &str) -> bool {
 }
 
 /// How many pairs there are to ask.
-fn pairs_of(matrix: &Matrix, only: Option<&str>, servers: &Vec<ApiServer>) -> usize {
+fn path_count(matrix: &Matrix, only: Option<&str>, servers: &Vec<ApiServer>) -> usize {
     let Some(node) = only else { return matrix.servers.len() * matrix.nodes.len() };
     let rows = matrix.servers.iter().filter(|server| runs_on(Some(servers), server, node)).count();
     let column = usize::from(matrix.nodes.iter().any(|name| name == node));
@@ -245,12 +246,12 @@ fn pairs_of(matrix: &Matrix, only: Option<&str>, servers: &Vec<ApiServer>) -> us
 }
 
 fn diagnosis(matrix: &Matrix, earlier: &[Matrix], sweeps: &Sweeps<'_>) -> Diagnosis {
-    let cells: Vec<Seen<'_>> = matrix.cells.iter().map(Seen::from).collect();
+    let cells: Vec<ObservedCell<'_>> = matrix.cells.iter().map(ObservedCell::from).collect();
     let known = |node: &'_ Node| node.condition("Ready").map(|ready| ready.status == TriState::True);
     let ready = sweeps.nodes.good().filter_map(|node| Some((node.metadata.name.as_str(), known(node)?))).collect();
-    let courses = if earlier.is_empty() { BTreeMap::new() } else { courses(earlier.iter().chain([matrix])) };
+    let courses = if earlier.is_empty() { BTreeMap::new() } else { path_histories(earlier.iter().chain([matrix])) };
     let partial = matrix.cells.len() < matrix.servers.len() * matrix.nodes.len();
-    diagnose(&cells, &Context { ready, courses, partial })
+    diagnose(&cells, &Context { ready, histories: courses, partial })
 }
 
 /// The value, or why there is none among the problems.
@@ -264,8 +265,8 @@ fn known<'a, T>(observation: &'a Observation<T>, what: &str, problems: &mut Vec<
     None
 }
 
-fn count(cells: &[Cell], pairs: usize) -> CellCounts {
-    let mut counts = CellCounts { not_asked: pairs.saturating_sub(cells.len()), ..CellCounts::default() };
+fn count(cells: &[Cell], paths: usize) -> CellCounts {
+    let mut counts = CellCounts { not_asked: paths.saturating_sub(cells.len()), ..CellCounts::default() };
     for cell in cells {
         let counter = match cell.verdict {
             CellVerdict::Green => &mut counts.green,
@@ -291,7 +292,7 @@ fn verdict(counts: &CellCounts, servers: &[ApiServer], problems: &[String], was_
     } else if unknown > 0 || unsure || !problems.is_empty() {
         MatrixVerdict::Unknown
     } else {
-        MatrixVerdict::Whole
+        MatrixVerdict::Healthy
     }
 }
 
@@ -307,7 +308,7 @@ pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
         if was != Some(&cell.verdict) {
             let was = was.map_or("not asked", |verdict| verdict.as_str());
             let line = format!("{} -> {} was {was}, is {}: {}", cell.server, cell.node, cell.verdict, cell.detail);
-            lines.push(tame(&line));
+            lines.push(sanitize(&line));
         }
     }
     for server in &after.api_servers {
@@ -320,14 +321,14 @@ pub fn changes(before: &MatrixReport, after: &MatrixReport) -> Vec<String> {
         };
         let (was, is) = (was.map_or("not expected", state), state(&server.readiness));
         if was != is {
-            lines.push(tame(&format!("API server {} was {was}, is {is}", server.name)));
+            lines.push(sanitize(&format!("API server {} was {was}, is {is}", server.name)));
         }
     }
     if before.problems != after.problems {
-        lines.extend(after.problems.iter().map(|problem| tame(problem)));
+        lines.extend(after.problems.iter().map(|problem| sanitize(problem)));
     }
-    let more = lines.len().saturating_sub(PAIR_LINES);
-    lines.truncate(PAIR_LINES);
+    let more = lines.len().saturating_sub(MAX_PATH_LINES);
+    lines.truncate(MAX_PATH_LINES);
     if more > 0 {
         lines.push(format!("and {more} more changes"));
     }

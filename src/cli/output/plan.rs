@@ -5,19 +5,19 @@ mod text;
 use jiff::Timestamp;
 use maint_core::api::{Finding, GateId, Moment, Reason, SourceId, Status, Strategy, Trigger, Verdict, names};
 use maint_core::drain::{self};
-use maint_core::preview::{Acts, Begins, Candidate, Candidates, Drain, InFlight, Preview, Step};
+use maint_core::preview::{ActionChoice, Candidate, Candidates, Drain, InFlight, Preview, StartTime, Step};
 use maint_core::report::FindingReport;
 use maint_core::text::count;
 use serde::Serialize;
 
-use super::check::{NotAsked, Origin};
+use super::check::{Origin, SkippedSource};
 
 pub use text::{order, plan};
 
 /// What both answers say of themselves.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct PlanHead {
+pub struct PlanHeader {
     /// [`names::OUTPUT_API_VERSION`]
     pub api_version: &'static str,
     /// `PlanReport` or `PlanOrderReport`
@@ -31,10 +31,10 @@ pub struct PlanHead {
     /// Where the facts came from.
     pub source: Origin,
     /// What this input could not answer. It does not count for the verdict.
-    pub not_asked: Vec<NotAsked>,
+    pub not_asked: Vec<SkippedSource>,
 }
 
-impl PlanHead {
+impl PlanHeader {
     /// What both answers say of themselves.
     #[must_use]
     pub fn new(
@@ -51,7 +51,7 @@ impl PlanHead {
             now,
             at,
             source,
-            not_asked: not_asked.iter().filter_map(|source| NotAsked::of(*source, Moment::Start)).collect(),
+            not_asked: not_asked.iter().filter_map(|source| SkippedSource::of(*source, Moment::Start)).collect(),
         }
     }
 }
@@ -62,7 +62,7 @@ impl PlanHead {
 pub struct PlanReport {
     /// When, where from.
     #[serde(flatten)]
-    pub head: PlanHead,
+    pub head: PlanHeader,
     /// The node.
     pub node: String,
     /// May it begin, and would it end?
@@ -76,7 +76,7 @@ pub struct PlanReport {
     /// Why this strategy, in a few words.
     pub strategy_reason: String,
     /// Who makes the node go down.
-    pub acts: Acts,
+    pub acts: ActionChoice,
     /// Who asks.
     pub trigger: Trigger,
     /// The record that waits.
@@ -86,7 +86,7 @@ pub struct PlanReport {
     /// What the gates say.
     pub gates: GatesReport,
     /// When it would begin.
-    pub begins: Begins,
+    pub begins: StartTime,
     /// The drain; none with strategy cordon-only.
     pub drain: Option<Drain>,
     /// What could not be read, and what is not said for want of it.
@@ -118,7 +118,7 @@ pub struct GatesReport {
 impl PlanReport {
     /// Builds the report. `command` shows what every gate says.
     #[must_use]
-    pub fn new(head: PlanHead, preview: Preview, command: String, expected_duration_seconds: i64) -> Self {
+    pub fn new(head: PlanHeader, preview: Preview, command: String, expected_duration_seconds: i64) -> Self {
         let (status, message) = headline(&preview);
         // Without `..`, so that a new field cannot be forgotten.
         let Preview {
@@ -129,7 +129,7 @@ impl PlanReport {
             strategy_reason,
             acts,
             trigger,
-            wish,
+            request: wish,
             in_flight,
             findings,
             drain,
@@ -140,13 +140,13 @@ impl PlanReport {
         let warnings = findings.iter().filter(|finding| finding.status == Status::Warn).count();
         let gates = GatesReport {
             verdict: Verdict::of(&findings),
-            fine: findings.iter().filter(|finding| !finding.stops()).count() - warnings,
+            fine: findings.iter().filter(|finding| !finding.blocks()).count() - warnings,
             warnings,
-            stopping: findings.into_iter().filter(Finding::stops).map(FindingReport::from).collect(),
+            stopping: findings.into_iter().filter(Finding::blocks).map(FindingReport::from).collect(),
             command,
         };
         Self {
-            head: PlanHead { kind: "PlanReport", ..head },
+            head: PlanHeader { kind: "PlanReport", ..head },
             node,
             verdict,
             message,
@@ -174,7 +174,7 @@ impl PlanReport {
 pub struct PlanOrderReport {
     /// When, where from.
     #[serde(flatten)]
-    pub head: PlanHead,
+    pub head: PlanHeader,
     /// The worst answer over all nodes.
     pub verdict: Verdict,
     /// Whether the nodes wish a reboot; else none does, and these are all that there are.
@@ -214,7 +214,7 @@ pub struct PlanOrderEntry {
     /// What follows for pods.
     pub strategy: Strategy,
     /// Its drain in short; none with strategy cordon-only.
-    pub drain: Option<DrainInShort>,
+    pub drain: Option<DrainSummary>,
     #[serde(skip)]
     status: Status,
 }
@@ -222,7 +222,7 @@ pub struct PlanOrderEntry {
 /// A drain in one line.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct DrainInShort {
+pub struct DrainSummary {
     /// How many pods go.
     pub pods: usize,
     /// In how many waves.
@@ -239,20 +239,20 @@ impl PlanOrderReport {
     /// Builds the report from the candidates and what would be done with each of them, in the same order.
     #[must_use]
     pub fn new(
-        head: PlanHead,
+        head: PlanHeader,
         candidates: Candidates,
         previews: Vec<Preview>,
         leader: Option<String>,
         max_nodes_per_window: u32,
         arguments: String,
     ) -> Self {
-        let Candidates { nodes, wished, unknown, in_flight } = candidates;
+        let Candidates { nodes, requested: wished, unknown, in_flight } = candidates;
         let nodes: Vec<PlanOrderEntry> =
             nodes.into_iter().zip(previews).map(|(candidate, preview)| entry(candidate, preview)).collect();
         // No node at all proves nothing, and who wishes a reboot may be somebody else.
         let known = if unknown.is_some() || nodes.is_empty() { Verdict::Unknown } else { Verdict::Clear };
         Self {
-            head: PlanHead { kind: "PlanOrderReport", ..head },
+            head: PlanHeader { kind: "PlanOrderReport", ..head },
             verdict: nodes.iter().map(|node| node.verdict).fold(known, Verdict::max),
             wished,
             leader,
@@ -269,7 +269,7 @@ impl PlanOrderReport {
 fn entry(candidate: Candidate, preview: Preview) -> PlanOrderEntry {
     let (status, message) = headline(&preview);
     let drain = preview.drain.as_ref().map(|drain| match drain {
-        Drain::Planned(plan) => DrainInShort {
+        Drain::Planned(plan) => DrainSummary {
             pods: plan.planned(),
             waves: plan.waves.len(),
             never: plan.never.len(),
@@ -277,14 +277,14 @@ fn entry(candidate: Candidate, preview: Preview) -> PlanOrderEntry {
             message: plan.verdict_line(),
         },
         Drain::Unknown { unknown } => {
-            DrainInShort { pods: 0, waves: 0, never: 0, estimate_seconds: None, message: unknown.clone() }
+            DrainSummary { pods: 0, waves: 0, never: 0, estimate_seconds: None, message: unknown.clone() }
         }
     });
     PlanOrderEntry {
         node: candidate.node,
         verdict: preview.verdict,
         message,
-        wish: candidate.wish,
+        wish: candidate.request,
         since: candidate.since,
         scope: preview.scope.name,
         strategy: preview.strategy,
@@ -297,7 +297,7 @@ fn entry(candidate: Candidate, preview: Preview) -> PlanOrderEntry {
 fn headline(preview: &Preview) -> (Status, String) {
     let of = |status: Status| preview.findings.iter().filter(move |finding| finding.status == status);
     // What the drain says of its pods is not said once more by its gates.
-    let told = |gate: GateId| matches!(gate, GateId::DisruptionBudgets | GateId::Workloads);
+    let covered_by_drain = |gate: GateId| matches!(gate, GateId::DisruptionBudgets | GateId::Workloads);
     let planned = match &preview.drain {
         Some(Drain::Planned(plan)) => Some(plan),
         _ => None,
@@ -308,7 +308,7 @@ fn headline(preview: &Preview) -> (Status, String) {
     } else if never > 0 {
         let verb = if never == 1 { "goes" } else { "go" };
         let others: Vec<String> = of(Status::Block)
-            .filter(|finding| !told(finding.gate))
+            .filter(|finding| !covered_by_drain(finding.gate))
             .map(|finding| format!("{} ({})", finding.gate, finding.reason))
             .collect();
         let also = if others.is_empty() { String::new() } else { format!("; also blocked by {}", others.join(", ")) };
@@ -325,7 +325,7 @@ fn headline(preview: &Preview) -> (Status, String) {
     } else if preview.verdict == Verdict::Unknown {
         (Status::Unknown, format!("UNKNOWN because of its pods ({})", Reason::ObservationFailed))
     } else {
-        let held = planned.map_or(0, |plan| plan.budgets_that_are(drain::Verdict::Now).count());
+        let held = planned.map_or(0, |plan| plan.budgets_with(drain::BudgetVerdict::Now).count());
         let waits = match held {
             0 => String::new(),
             1 => ", but 1 budget allows no eviction now".to_owned(),

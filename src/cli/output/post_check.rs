@@ -7,14 +7,14 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::{Evidence, Moment, Reason, Status, Verdict, names};
-use maint_core::post_check::{Line, PostCheck, ids};
+use maint_core::post_check::{CheckEntry, PostCheck, ids};
 use maint_core::report::length;
-use maint_core::text::tame;
+use maint_core::text::sanitize;
 use serde::Serialize;
 
-use super::check::{NotAsked, Origin};
-use super::paint::Paint;
-use super::text::{push, push_not_asked, since};
+use super::check::{Origin, SkippedSource};
+use super::style::Style;
+use super::text::{format_age, push, push_not_checked};
 
 /// Pieces of evidence that text shows a line; all of them are in the JSON.
 const EVIDENCE_LINES: usize = 5;
@@ -22,7 +22,7 @@ const EVIDENCE_LINES: usize = 5;
 /// How the waiting went.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Waited {
+pub struct WaitSummary {
     /// How long it was looked, in seconds.
     pub seconds: u64,
     /// How long it had to be well without a break, in seconds.
@@ -52,11 +52,11 @@ pub struct PostCheckReport {
     /// The nodes that were asked for; all if there is none.
     pub nodes: Vec<String>,
     /// How the waiting went.
-    pub waited: Waited,
+    pub waited: WaitSummary,
     /// What was looked at, worst first.
     pub lines: Vec<LineReport>,
     /// What this input could not answer. It does not count for the verdict.
-    pub not_asked: Vec<NotAsked>,
+    pub not_asked: Vec<SkippedSource>,
 }
 
 /// One line.
@@ -83,16 +83,16 @@ pub struct LineReport {
     pub hint: Option<String>,
 }
 
-impl From<Line> for LineReport {
-    fn from(line: Line) -> Self {
+impl From<CheckEntry> for LineReport {
+    fn from(line: CheckEntry) -> Self {
         // Without `..`, so that a new field cannot be forgotten.
-        let Line { id, status, reason, message, evidence, evidence_left_out, since, until } = line;
-        let hint = (!is_fine(status)).then(|| format!("maint explain {reason}"));
+        let CheckEntry { id, status, reason, message, evidence, evidence_left_out, since, until } = line;
+        let hint = (!is_passing(status)).then(|| format!("maint explain {reason}"));
         Self { id: id.to_owned(), status, reason, message, evidence, evidence_left_out, since, until, hint }
     }
 }
 
-const fn is_fine(status: Status) -> bool {
+const fn is_passing(status: Status) -> bool {
     matches!(status, Status::Pass | Status::NotApplicable)
 }
 
@@ -103,11 +103,11 @@ impl PostCheckReport {
         check: PostCheck,
         source: Origin,
         nodes: Vec<String>,
-        waited: Waited,
+        waited: WaitSummary,
         now: Timestamp,
         generated_at: Timestamp,
     ) -> Self {
-        let PostCheck { verdict, lines, not_asked } = check;
+        let PostCheck { verdict, lines, skipped: not_asked } = check;
         Self {
             api_version: names::OUTPUT_API_VERSION,
             kind: "PostCheckReport",
@@ -118,7 +118,7 @@ impl PostCheckReport {
             nodes,
             waited,
             lines: lines.into_iter().map(LineReport::from).collect(),
-            not_asked: not_asked.into_iter().filter_map(|source| NotAsked::of(source, Moment::Settle)).collect(),
+            not_asked: not_asked.into_iter().filter_map(|source| SkippedSource::of(source, Moment::Settle)).collect(),
         }
     }
 
@@ -134,7 +134,7 @@ impl PostCheckReport {
         };
         let (blocks, unknowns) = (self.count(Status::Block), self.count(Status::Unknown));
         let mut more = Vec::new();
-        let (status, word, told) = match self.verdict {
+        let (status, label, summary) = match self.verdict {
             Verdict::Blocked => {
                 if blocks > 1 {
                     more.push(format!("{} more", blocks - 1));
@@ -152,8 +152,8 @@ impl PostCheckReport {
             }
             Verdict::Clear if !self.waited.settled => {
                 let so_far = self.waited.clear_seconds.unwrap_or_default();
-                let told = format!("but only for {so_far} s, wanted {} s", self.waited.settle_seconds);
-                (Status::Warn, "CLEAR", told)
+                let summary = format!("but only for {so_far} s, wanted {} s", self.waited.settle_seconds);
+                (Status::Warn, "CLEAR", summary)
             }
             Verdict::Clear => {
                 let fine = self.count(Status::Pass) + self.count(Status::Warn);
@@ -170,7 +170,7 @@ impl PostCheckReport {
             warnings => more.push(format!("{warnings} warnings")),
         }
         let more = if more.is_empty() { String::new() } else { format!(", {}", more.join(", ")) };
-        (status, word, format!("{told}{more}"))
+        (status, label, format!("{summary}{more}"))
     }
 
     fn context(&self) -> String {
@@ -190,14 +190,14 @@ const NOTHING_DONE: &str = "nothing was restarted, uncordoned or written: maint 
 
 /// The text.
 #[must_use]
-pub fn post_check(report: &PostCheckReport, paint: Paint) -> String {
-    let (status, word, told) = report.headline();
+pub fn post_check(report: &PostCheckReport, style: Style) -> String {
+    let (status, label, summary) = report.headline();
     let mut text = String::new();
-    push(&mut text, &format!("{} {}", paint.status(status, word), tame(&told)));
-    push(&mut text, &format!("  {}", paint.dim(&tame(&report.context()))));
+    push(&mut text, &format!("{} {}", style.status(status, label), sanitize(&summary)));
+    push(&mut text, &format!("  {}", style.dim(&sanitize(&report.context()))));
     push(&mut text, "");
-    push_lines(&mut text, &report.lines, paint, report.now);
-    push_not_asked(&mut text, &report.not_asked);
+    push_lines(&mut text, &report.lines, style, report.now);
+    push_not_checked(&mut text, &report.not_asked);
     if report.verdict != Verdict::Clear {
         push(&mut text, "");
         push(&mut text, NOTHING_DONE);
@@ -206,23 +206,23 @@ pub fn post_check(report: &PostCheckReport, paint: Paint) -> String {
 }
 
 /// A line for each, and below what is not fine its evidence and the command that helps.
-pub(super) fn push_lines(text: &mut String, lines: &[LineReport], paint: Paint, now: Timestamp) {
+pub(super) fn push_lines(text: &mut String, lines: &[LineReport], style: Style, now: Timestamp) {
     let width = ids().into_iter().map(str::len).max().unwrap_or_default();
-    let indent = " ".repeat(2 + paint.mark_width() + 1 + width + 2);
+    let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
     for line in lines {
-        let reason = if is_fine(line.status) { String::new() } else { format!("{}: ", line.reason) };
-        let message = tame(&format!("{reason}{}{}", line.message, when(line, now)));
-        push(text, &format!("  {} {:width$}  {message}", paint.mark(line.status), line.id));
-        if is_fine(line.status) {
+        let reason = if is_passing(line.status) { String::new() } else { format!("{}: ", line.reason) };
+        let message = sanitize(&format!("{reason}{}{}", line.message, timing(line, now)));
+        push(text, &format!("  {} {:width$}  {message}", style.mark(line.status), line.id));
+        if is_passing(line.status) {
             continue;
         }
         for Evidence { object, field, value, wanted } in line.evidence.iter().take(EVIDENCE_LINES) {
-            let seen = tame(&format!("{object}: {field} is {value}, wanted {wanted}"));
-            push(text, &format!("{indent}{}", paint.dim(&seen)));
+            let seen = sanitize(&format!("{object}: {field} is {value}, wanted {wanted}"));
+            push(text, &format!("{indent}{}", style.dim(&seen)));
         }
         let left_out = line.evidence.len().saturating_sub(EVIDENCE_LINES) + line.evidence_left_out;
         if left_out > 0 {
-            push(text, &format!("{indent}{}", paint.dim(&format!("and {left_out} more, see -o json"))));
+            push(text, &format!("{indent}{}", style.dim(&format!("and {left_out} more, see -o json"))));
         }
         if let Some(hint) = &line.hint {
             push(text, &format!("{indent}{hint}"));
@@ -231,34 +231,34 @@ pub(super) fn push_lines(text: &mut String, lines: &[LineReport], paint: Paint, 
 }
 
 /// Since when, or until when.
-fn when(line: &LineReport, now: Timestamp) -> String {
-    let mut told = String::new();
-    if let (Some(instant), false) = (line.since, is_fine(line.status)) {
-        let _ = write!(told, ", since {}", since(instant, now));
+fn timing(line: &LineReport, now: Timestamp) -> String {
+    let mut summary = String::new();
+    if let (Some(instant), false) = (line.since, is_passing(line.status)) {
+        let _ = write!(summary, ", since {}", format_age(instant, now));
     }
     if let Some(until) = line.until.filter(|until| *until >= now) {
         let left = until.duration_since(now).as_secs();
-        let _ = write!(told, "; it waits until {} (in {})", until.strftime("%H:%M:%SZ"), length(left));
+        let _ = write!(summary, "; it waits until {} (in {})", until.strftime("%H:%M:%SZ"), length(left));
     }
-    told
+    summary
 }
 
 /// The same as Markdown, for a ticket or a chat.
 #[must_use]
 pub fn post_check_markdown(report: &PostCheckReport) -> String {
-    let (_, word, told) = report.headline();
+    let (_, label, summary) = report.headline();
     let mut text = String::new();
-    push(&mut text, &format!("## Post-check: {word} {}", escaped(&told)));
+    push(&mut text, &format!("## Post-check: {label} {}", escape_markdown(&summary)));
     push(&mut text, "");
-    push(&mut text, &escaped(&report.context()));
+    push(&mut text, &escape_markdown(&report.context()));
     push(&mut text, "");
     push(&mut text, "| | what | answer |");
     push(&mut text, "|---|---|---|");
     for line in &report.lines {
-        let reason = if is_fine(line.status) { String::new() } else { format!("**{}**: ", line.reason) };
-        let message = escaped(&format!("{}{}", line.message, when(line, report.now)));
+        let reason = if is_passing(line.status) { String::new() } else { format!("**{}**: ", line.reason) };
+        let message = escape_markdown(&format!("{}{}", line.message, timing(line, report.now)));
         let hint = line.hint.as_ref().map(|hint| format!("<br>`{hint}`")).unwrap_or_default();
-        let mark = Paint::PLAIN.mark(line.status);
+        let mark = Style::PLAIN.mark(line.status);
         push(&mut text, &format!("| {mark} | {} | {reason}{message}{hint} |", line.id));
     }
     for entry in &report.not_asked {
@@ -272,18 +272,18 @@ pub fn post_check_markdown(report: &PostCheckReport) -> String {
 }
 
 /// Text of the cluster that makes no table, link, tag or heading of its own.
-fn escaped(text: &str) -> String {
+fn escape_markdown(text: &str) -> String {
     let mut safe = String::with_capacity(text.len());
-    for letter in tame(text).chars() {
-        match letter {
+    for character in sanitize(text).chars() {
+        match character {
             '<' => safe.push_str("&lt;"),
             '>' => safe.push_str("&gt;"),
             '&' => safe.push_str("&amp;"),
             '|' | '*' | '_' | '`' | '[' | ']' | '\\' | '#' => {
                 safe.push('\\');
-                safe.push(letter);
+                safe.push(character);
             }
-            _ => safe.push(letter),
+            _ => safe.push(character),
         }
     }
     safe

@@ -1,25 +1,25 @@
 //! The cluster on one screen: halt, leader, nodes, runs.
 
-mod around;
-mod open;
+mod context;
+mod open_reports;
 
 use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::record::Maintenance;
-use maint_core::api::{Document, Halt, Hold, Lenient, Phase, Proven, Status, Time, is_over, names};
+use maint_core::api::{Document, Halt, Hold, Lenient, Phase, Status, Time, VerifiedBoot, is_expired, names};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Item, Lease, Listed, Node, Observation};
 use maint_core::report::FindingReport;
-use maint_core::report::why::{self, Told};
-use maint_core::text::tame;
+use maint_core::report::findings::{self, NodeFindings};
+use maint_core::text::sanitize;
 use serde::Serialize;
 
 use super::WindowsReport;
 use super::lock::LockEntryReport;
-use super::paint::Paint;
+use super::style::Style;
 use super::table::table;
-use super::text::{push_folded, since};
+use super::text::{format_age, push_grouped};
 
 /// What the screen is made of.
 #[derive(Debug, Clone, Copy)]
@@ -37,7 +37,7 @@ pub struct StatusInput<'a> {
     /// The records that are not over.
     pub records: &'a Observation<Vec<Maintenance>>,
     /// Records that are there and cannot be understood, and why.
-    pub odd_records: &'a [String],
+    pub malformed_records: &'a [String],
 }
 
 maint_core::api::names! {
@@ -79,7 +79,7 @@ pub struct StatusReport {
     /// kured's locks; empty where kured is not installed, or they could not be read.
     pub locks: Vec<LockEntryReport>,
     /// Post-checks and sweeps that are not clear, worst first.
-    pub reports: Vec<open::ReportRow>,
+    pub reports: Vec<open_reports::ReportRow>,
     /// The nodes, in the order of the API's list.
     pub nodes: Vec<NodeRow>,
     /// The runs: held ones first, then in flight, then pending.
@@ -148,17 +148,17 @@ impl StatusReport {
         let halt = halt(input, now, &mut unread);
         let leader = leader(input, now, &mut unread);
         let none = Vec::new();
-        if let Some(why) = why_unread("records", input.records) {
+        if let Some(why) = read_error("records", input.records) {
             unread.push(why);
         }
-        unread.extend(input.odd_records.iter().cloned());
+        unread.extend(input.malformed_records.iter().cloned());
         let records = input.records.known().unwrap_or(&none);
         let nodes = nodes(&input.facts.nodes, records, now, &mut unread);
-        let locks = around::locks(input, now, &mut unread);
-        let reports = open::rows(&input.facts.maintenance_reports, &mut unread);
-        let places = around::places_in_line(records);
+        let locks = context::locks(input, now, &mut unread);
+        let reports = open_reports::rows(&input.facts.maintenance_reports, &mut unread);
+        let places = context::queue_positions(records);
         let mut runs: Vec<(u8, RunRow)> =
-            records.iter().map(|record| (order(record.phase()), run(record, &places))).collect();
+            records.iter().map(|record| (phase_rank(record.phase()), run(record, &places))).collect();
         // Those in line in their order, then those that are passed over.
         let rank = |run: &RunRow| (run.passed_over, run.place);
         runs.sort_by(|a, b| (a.0, rank(&a.1), &a.1.name).cmp(&(b.0, rank(&b.1), &b.1.name)));
@@ -177,7 +177,7 @@ impl StatusReport {
             },
             halt,
             leader,
-            windows: around::schedule(input, now),
+            windows: context::schedule(input, now),
             locks,
             reports,
             nodes,
@@ -188,7 +188,7 @@ impl StatusReport {
 }
 
 /// Why a source says nothing; none where it was read, or is not there.
-fn why_unread<T>(what: &str, observation: &Observation<T>) -> Option<String> {
+fn read_error<T>(what: &str, observation: &Observation<T>) -> Option<String> {
     match observation {
         Observation::Known { .. } | Observation::Absent { .. } => None,
         Observation::NotAsked => Some(format!("{what}: not asked")),
@@ -197,7 +197,7 @@ fn why_unread<T>(what: &str, observation: &Observation<T>) -> Option<String> {
 }
 
 fn halt(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<String>) -> Option<Halt> {
-    if let Some(why) = why_unread("halt", &input.facts.config_maps) {
+    if let Some(why) = read_error("halt", &input.facts.config_maps) {
         unread.push(why);
         return None;
     }
@@ -212,7 +212,7 @@ fn halt(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<String>) -> Op
     let control = input.facts.config_maps.good().find(|one| one.metadata.name == map)?;
     let text = control.data.get(names::CONTROL_HALT_KEY)?;
     match Halt::parse(text) {
-        Ok(halt) => (!is_over(halt.until, now)).then_some(halt),
+        Ok(halt) => (!is_expired(halt.until, now)).then_some(halt),
         Err(error) => {
             let place = format!("ConfigMap {}/{map}", input.settings.namespace);
             unread.push(format!("halt: {place} {error}; it counts as halted until `maint unhalt`"));
@@ -222,7 +222,7 @@ fn halt(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<String>) -> Op
 }
 
 fn leader(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<String>) -> Option<Leader> {
-    if let Some(why) = why_unread("leader", input.lease) {
+    if let Some(why) = read_error("leader", input.lease) {
         unread.push(why);
     }
     let lease = input.lease.known()?;
@@ -232,7 +232,7 @@ fn leader(input: &StatusInput<'_>, now: Timestamp, unread: &mut Vec<String>) -> 
 }
 
 fn nodes(listed: &Listed<Node>, records: &[Maintenance], now: Timestamp, unread: &mut Vec<String>) -> Vec<NodeRow> {
-    if let Some(why) = why_unread("nodes", listed) {
+    if let Some(why) = read_error("nodes", listed) {
         unread.push(why);
     }
     let mut rows = Vec::new();
@@ -243,7 +243,7 @@ fn nodes(listed: &Listed<Node>, records: &[Maintenance], now: Timestamp, unread:
                 ready: node.condition("Ready").map(|ready| ready.status.as_str().to_owned()).unwrap_or_default(),
                 cordoned_by: cordoned_by(node, records),
                 hold: hold(node, now),
-                proven: proven(node),
+                proven: verification_state(node),
             }),
             Item::Malformed(bad) => unread.push(bad.to_string()),
         }
@@ -256,8 +256,8 @@ fn cordoned_by(node: &Node, records: &[Maintenance]) -> Option<String> {
         return None;
     }
     let manager = node.unschedulable_manager.as_deref();
-    let ours = node.owner().filter(|_| manager == Some(names::FIELD_MANAGER));
-    let Some(owner) = ours else { return Some(manager.unwrap_or("somebody").to_owned()) };
+    let own = node.owner().filter(|_| manager == Some(names::FIELD_MANAGER));
+    let Some(owner) = own else { return Some(manager.unwrap_or("somebody").to_owned()) };
     let record = records.iter().find(|record| record.metadata.uid.as_deref() == Some(owner.maintenance.as_str()));
     Some(match record.and_then(|record| record.metadata.name.as_ref()) {
         Some(name) => name.clone(),
@@ -268,7 +268,7 @@ fn cordoned_by(node: &Node, records: &[Maintenance]) -> Option<String> {
 fn hold(node: &Node, now: Timestamp) -> Option<String> {
     let text = node.metadata.annotations.get(names::ANNOTATION_HOLD)?;
     match Hold::parse(text) {
-        Ok(hold) if is_over(hold.until, now) => None,
+        Ok(hold) if is_expired(hold.until, now) => None,
         Ok(hold) => {
             let until = hold.until.map(|until| format!(" until {until}")).unwrap_or_default();
             Some(format!("{}{until}: {}", hold.by, hold.reason))
@@ -277,8 +277,8 @@ fn hold(node: &Node, now: Timestamp) -> Option<String> {
     }
 }
 
-fn proven(node: &Node) -> &'static str {
-    match node.metadata.annotations.get(names::ANNOTATION_PROVEN).map(|text| Proven::parse(text)) {
+fn verification_state(node: &Node) -> &'static str {
+    match node.metadata.annotations.get(names::ANNOTATION_PROVEN).map(|text| VerifiedBoot::parse(text)) {
         None => "never",
         Some(Err(_)) => "unreadable",
         Some(Ok(proven)) if proven.boot_id == node.boot_id => "yes",
@@ -286,7 +286,7 @@ fn proven(node: &Node) -> &'static str {
     }
 }
 
-const fn order(phase: Phase) -> u8 {
+const fn phase_rank(phase: Phase) -> u8 {
     match phase {
         Phase::Held => 0,
         Phase::Pending => 2,
@@ -296,13 +296,13 @@ const fn order(phase: Phase) -> u8 {
 
 fn run(record: &Maintenance, places: &[(&str, usize)]) -> RunRow {
     let status = record.status.as_ref();
-    let findings = status.iter().flat_map(|status| &status.findings).filter_map(why::kept);
+    let findings = status.iter().flat_map(|status| &status.findings).filter_map(findings::from_record);
     RunRow {
         name: record.metadata.name.clone().unwrap_or_default(),
         node: record.spec.node_name.clone(),
         phase: record.phase().into(),
         place: places.iter().find(|(name, _)| record.metadata.name.as_deref() == Some(*name)).map(|(_, place)| *place),
-        passed_over: around::is_passed_over(record),
+        passed_over: context::is_skipped(record),
         since: status.and_then(|status| status.step_started_at.as_ref()).and_then(Time::instant),
         deadline: status.and_then(|status| status.deadline.as_ref()).and_then(Time::instant),
         message: status.map_or_else(|| "no leader has taken it yet".to_owned(), |status| status.message.clone()),
@@ -312,41 +312,45 @@ fn run(record: &Maintenance, places: &[(&str, usize)]) -> RunRow {
 
 /// The screen as text: the verdict first.
 #[must_use]
-pub fn status(report: &StatusReport, paint: Paint) -> String {
+pub fn status(report: &StatusReport, style: Style) -> String {
     let mut text = String::new();
     let now = report.generated_at;
-    let (worth, line) = headline(report);
-    let _ = writeln!(text, "{} {}", paint.mark(worth), paint.status(worth, &tame(&line)));
-    let _ =
-        writeln!(text, "  {}", paint.dim(&tame(&format!("{}, {}", report.source, now.strftime("%Y-%m-%dT%H:%M:%SZ")))));
+    let (severity, line) = headline(report);
+    let _ = writeln!(text, "{} {}", style.mark(severity), style.status(severity, &sanitize(&line)));
+    let _ = writeln!(
+        text,
+        "  {}",
+        style.dim(&sanitize(&format!("{}, {}", report.source, now.strftime("%Y-%m-%dT%H:%M:%SZ"))))
+    );
     if let Some(halt) = &report.halt {
         let until = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until| format!("until {until}"));
-        let line = format!("halted by {} since {}, {until}: {}", halt.by, since(halt.since, now), halt.reason);
-        let _ = writeln!(text, "\n{} {}", paint.mark(Status::Warn), tame(&line));
+        let line = format!("halted by {} since {}, {until}: {}", halt.by, format_age(halt.since, now), halt.reason);
+        let _ = writeln!(text, "\n{} {}", style.mark(Status::Warn), sanitize(&line));
     }
-    let (worth, line) = leads(report);
-    let _ = writeln!(text, "\n{} {}", paint.mark(worth), tame(&line));
-    let schedule = around::schedule_line(report.windows.as_ref(), &report.namespace);
-    let locks = report.locks.iter().map(|lock| around::lock_line(lock, now));
-    for (worth, line) in std::iter::once(schedule).chain(locks).chain(report.reports.iter().map(|row| row.line(now))) {
-        let _ = writeln!(text, "{} {}", paint.mark(worth), tame(&line));
+    let (severity, line) = leader_line(report);
+    let _ = writeln!(text, "\n{} {}", style.mark(severity), sanitize(&line));
+    let schedule = context::schedule_line(report.windows.as_ref(), &report.namespace);
+    let locks = report.locks.iter().map(|lock| context::lock_line(lock, now));
+    for (severity, line) in std::iter::once(schedule).chain(locks).chain(report.reports.iter().map(|row| row.line(now)))
+    {
+        let _ = writeln!(text, "{} {}", style.mark(severity), sanitize(&line));
     }
     if !report.nodes.is_empty() {
         let _ = write!(text, "\n{}", node_table(&report.nodes));
     }
-    runs(&mut text, report, paint);
+    runs(&mut text, report, style);
     if !report.unread.is_empty() {
         let _ = writeln!(text, "\ncould not be read");
         for why in &report.unread {
-            let _ = writeln!(text, "  {} {}", paint.mark(Status::Unknown), tame(why));
+            let _ = writeln!(text, "  {} {}", style.mark(Status::Unknown), sanitize(why));
         }
     }
     text
 }
 
 fn headline(report: &StatusReport) -> (Status, String) {
-    let of = |wanted: &dyn Fn(&RunRow) -> bool| -> Vec<&str> {
-        report.runs.iter().filter(|run| wanted(run)).map(|run| run.node.as_str()).collect()
+    let of = |predicate: &dyn Fn(&RunRow) -> bool| -> Vec<&str> {
+        report.runs.iter().filter(|run| predicate(run)).map(|run| run.node.as_str()).collect()
     };
     let held = of(&|run| run.phase == Phase::Held);
     let pending = of(&|run| run.phase == Phase::Pending);
@@ -373,7 +377,7 @@ fn headline(report: &StatusReport) -> (Status, String) {
     }
 }
 
-fn leads(report: &StatusReport) -> (Status, String) {
+fn leader_line(report: &StatusReport) -> (Status, String) {
     let now = report.generated_at;
     match &report.leader {
         None if report.unread.iter().any(|why| why.starts_with("leader")) => {
@@ -381,14 +385,15 @@ fn leads(report: &StatusReport) -> (Status, String) {
         }
         None => (Status::Warn, "leader: none, nobody ever led here; is `maint serve` deployed?".to_owned()),
         Some(Leader { holder, renewed, .. }) if holder.is_empty() => {
-            let when = renewed.map(|at| format!(", released {} ago", since(at, now))).unwrap_or_default();
+            let when = renewed.map(|at| format!(", released {} ago", format_age(at, now))).unwrap_or_default();
             (Status::Warn, format!("leader: none{when}"))
         }
         Some(Leader { holder, renewed, alive }) => {
             let when =
-                renewed.map_or_else(|| "never renewed".to_owned(), |at| format!("renewed {} ago", since(at, now)));
-            let (worth, dead) = if *alive { (Status::Pass, "") } else { (Status::Warn, ": it does not lead any more") };
-            (worth, format!("leader: {holder}, {when}{dead}"))
+                renewed.map_or_else(|| "never renewed".to_owned(), |at| format!("renewed {} ago", format_age(at, now)));
+            let (severity, dead) =
+                if *alive { (Status::Pass, "") } else { (Status::Warn, ": it does not lead any more") };
+            (severity, format!("leader: {holder}, {when}{dead}"))
         }
     }
 }
@@ -402,9 +407,9 @@ fn node_table(nodes: &[NodeRow]) -> String {
             _ => "unknown",
         };
         let proven = if node.proven == "no" { "no, booted since" } else { node.proven };
-        let or_dash = |text: &Option<String>| text.as_ref().map_or_else(|| "-".to_owned(), |text| tame(text));
+        let or_dash = |text: &Option<String>| text.as_ref().map_or_else(|| "-".to_owned(), |text| sanitize(text));
         rows.push(vec![
-            tame(&node.name),
+            sanitize(&node.name),
             ready.to_owned(),
             or_dash(&node.cordoned_by),
             or_dash(&node.hold),
@@ -414,36 +419,36 @@ fn node_table(nodes: &[NodeRow]) -> String {
     table(&rows)
 }
 
-fn runs(text: &mut String, report: &StatusReport, paint: Paint) {
+fn runs(text: &mut String, report: &StatusReport, style: Style) {
     if report.runs.is_empty() {
         return;
     }
     let now = report.generated_at;
-    let in_line = report.runs.iter().filter(|run| run.place.is_some()).count();
+    let queued = report.runs.iter().filter(|run| run.place.is_some()).count();
     let mut rows = vec![["RUN", "NODE", "PHASE", "SINCE", "DEADLINE", "MESSAGE"].map(str::to_owned).to_vec()];
     for run in &report.runs {
         rows.push(vec![
-            tame(&run.name),
-            tame(&run.node),
-            phase_cell(run, in_line),
-            run.since.map_or_else(|| "-".to_owned(), |at| since(at, now)),
+            sanitize(&run.name),
+            sanitize(&run.node),
+            phase_cell(run, queued),
+            run.since.map_or_else(|| "-".to_owned(), |at| format_age(at, now)),
             run.deadline.map_or_else(|| "-".to_owned(), |at| at.strftime("%H:%M:%SZ").to_string()),
-            tame(&run.message),
+            sanitize(&run.message),
         ]);
     }
     let _ = write!(text, "\n{}", table(&rows));
-    let stopped = report.runs.iter().filter(|run| !run.why_not.is_empty());
-    let stopped: Vec<Told<'_>> = stopped.map(|run| (run.node.as_str(), run.why_not.iter().collect())).collect();
-    push_folded(text, &stopped, |node| format!("{} is held up by", tame(node)), paint, now);
+    let blocked = report.runs.iter().filter(|run| !run.why_not.is_empty());
+    let blocked: Vec<NodeFindings<'_>> = blocked.map(|run| (run.node.as_str(), run.why_not.iter().collect())).collect();
+    push_grouped(text, &blocked, |node| format!("{} is held up by", sanitize(node)), style, now);
     if let Some(held) = report.runs.iter().find(|run| run.phase == Phase::Held) {
-        let _ = writeln!(text, "\n  maint show {}", tame(&held.name));
+        let _ = writeln!(text, "\n  maint show {}", sanitize(&held.name));
     }
 }
 
 /// The phase, with the place in line of a wish.
-fn phase_cell(run: &RunRow, in_line: usize) -> String {
+fn phase_cell(run: &RunRow, queued: usize) -> String {
     match (run.place, run.passed_over) {
-        (Some(place), _) => format!("{}, {place} of {in_line} in line", run.phase),
+        (Some(place), _) => format!("{}, {place} of {queued} in line", run.phase),
         (None, true) => format!("{}, passed over", run.phase),
         (None, false) => run.phase.to_string(),
     }

@@ -7,34 +7,34 @@ use std::fmt::Write as _;
 
 use jiff::Timestamp;
 use maint_core::api::{GateId, Status, Verdict};
-use maint_core::report::why::{self, Told};
+use maint_core::report::findings::{self, NodeFindings};
 use maint_core::report::{FindingReport, length};
-use maint_core::text::{list, tame};
+use maint_core::text::{list, sanitize};
 
-use super::check::{CheckReport, NodeReport, NotAsked};
-use super::paint::Paint;
+use super::check::{CheckReport, NodeReport, SkippedSource};
+use super::style::Style;
 
 /// Names that a summary line spells out; the rest is counted.
-const NAMES_IN_A_LINE: usize = 5;
+const MAX_NAMES_PER_LINE: usize = 5;
 /// Lines of evidence that text shows a finding; more is in the JSON.
 const EVIDENCE_LINES: usize = 5;
 
 /// The text of a check.
 #[must_use]
-pub fn check(report: &CheckReport, paint: Paint) -> String {
+pub fn check(report: &CheckReport, style: Style) -> String {
     let mut text = String::new();
-    let view = View { report, paint };
+    let view = CheckRenderer { report, style };
     match report.nodes.as_slice() {
-        [node] => view.one(&mut text, node),
-        nodes => view.several(&mut text, nodes),
+        [node] => view.single_node(&mut text, node),
+        nodes => view.multiple_nodes(&mut text, nodes),
     }
-    push_not_asked(&mut text, &report.not_asked);
+    push_not_checked(&mut text, &report.not_asked);
     text
 }
 
 /// `00:07:12 (01:23:45Z)`: how long it has been so and since when; with the date where that is not today's.
 #[must_use]
-pub fn since(since: Timestamp, now: Timestamp) -> String {
+pub fn format_age(since: Timestamp, now: Timestamp) -> String {
     let seconds = now.duration_since(since).as_secs();
     let clock = since.strftime("%H:%M:%SZ");
     if seconds < 0 {
@@ -47,41 +47,42 @@ pub fn since(since: Timestamp, now: Timestamp) -> String {
     format!("{time} ({clock})")
 }
 
-struct View<'a> {
+struct CheckRenderer<'a> {
     report: &'a CheckReport,
-    paint: Paint,
+    style: Style,
 }
 
-impl View<'_> {
-    fn one(&self, text: &mut String, node: &NodeReport) {
+impl CheckRenderer<'_> {
+    fn single_node(&self, text: &mut String, node: &NodeReport) {
         push(text, &self.headline(node));
         self.context(text);
         push(text, "");
         self.findings(text, node.findings.iter());
     }
 
-    fn several(&self, text: &mut String, nodes: &[NodeReport]) {
+    fn multiple_nodes(&self, text: &mut String, nodes: &[NodeReport]) {
         push(text, &self.summary(nodes));
         self.context(text);
         let common = common(nodes);
-        let is_own = |finding: &&FindingReport| !is_fine(finding) && !common.contains(finding);
-        let mut own: Vec<Told<'_>> =
+        let is_own = |finding: &&FindingReport| !is_passing(finding) && !common.contains(finding);
+        let mut own: Vec<NodeFindings<'_>> =
             nodes.iter().map(|node| (node.name.as_str(), node.findings.iter().filter(is_own).collect())).collect();
         // A node that is fine of its own is in the summary already.
         own.retain(|(_, findings)| !findings.is_empty());
         let by_name: BTreeMap<&str, &NodeReport> = nodes.iter().map(|node| (node.name.as_str(), node)).collect();
         let headline = |name: &str| by_name.get(name).map(|node| self.headline(node)).unwrap_or_default();
-        push_folded(text, &own, headline, self.paint, self.report.now);
+        push_grouped(text, &own, headline, self.style, self.report.now);
         push(text, "");
         push(text, "every node");
-        let asked = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.id);
-        for gate in GateId::ALL.iter().chain(asked.filter(|id| matches!(id, GateId::Custom(_)))) {
-            let of = |node: &&NodeReport| node.findings.iter().any(|finding| finding.id == *gate && is_fine(finding));
+        let evaluated = nodes.iter().take(1).flat_map(|node| &node.findings).map(|finding| &finding.id);
+        for gate in GateId::ALL.iter().chain(evaluated.filter(|id| matches!(id, GateId::Custom(_)))) {
+            let of =
+                |node: &&NodeReport| node.findings.iter().any(|finding| finding.id == *gate && is_passing(finding));
             if let Some(shared) = common.iter().find(|finding| finding.id == *gate) {
                 self.finding(text, shared);
             } else if nodes.iter().all(|node| of(&node)) {
                 // Fine everywhere, in other words for each: the words are in the JSON and in the check of one node.
-                let (mark, width) = (self.paint.mark(Status::Pass), gate_width());
+                let (mark, width) = (self.style.mark(Status::Pass), gate_width());
                 push(text, &format!("  {mark} {gate:width$}  holds for each node"));
             }
         }
@@ -119,13 +120,13 @@ impl View<'_> {
         if !more.is_empty() {
             let _ = write!(line, ", {}", more.join(", "));
         }
-        format!("{} {}", tame(&node.name), self.paint.status(status, &line))
+        format!("{} {}", sanitize(&node.name), self.style.status(status, &line))
     }
 
     /// `BLOCKED worker1; clear worker2, worker3`
     fn summary(&self, nodes: &[NodeReport]) -> String {
         if nodes.is_empty() {
-            return self.paint.status(Status::Unknown, "UNKNOWN no node was judged");
+            return self.style.status(Status::Unknown, "UNKNOWN no node was judged");
         }
         let parts: Vec<String> = [
             (Verdict::Blocked, Status::Block, "BLOCKED"),
@@ -133,10 +134,10 @@ impl View<'_> {
             (Verdict::Clear, Status::Pass, "CLEAR"),
         ]
         .into_iter()
-        .filter_map(|(verdict, status, word)| {
+        .filter_map(|(verdict, status, label)| {
             let named: Vec<String> =
-                nodes.iter().filter(|node| node.verdict == verdict).map(|node| tame(&node.name)).collect();
-            (!named.is_empty()).then(|| format!("{} {}", self.paint.status(status, word), some_of(&named)))
+                nodes.iter().filter(|node| node.verdict == verdict).map(|node| sanitize(&node.name)).collect();
+            (!named.is_empty()).then(|| format!("{} {}", self.style.status(status, label), some_of(&named)))
         })
         .collect();
         parts.join("; ")
@@ -158,7 +159,7 @@ impl View<'_> {
                 report.source.clock.describe()
             ),
         ] {
-            push(text, &format!("  {}", self.paint.dim(&tame(&line))));
+            push(text, &format!("  {}", self.style.dim(&sanitize(&line))));
         }
     }
 
@@ -169,12 +170,12 @@ impl View<'_> {
     }
 
     fn finding(&self, text: &mut String, finding: &FindingReport) {
-        push_finding(text, finding, self.paint, self.report.now);
+        push_finding(text, finding, self.style, self.report.now);
     }
 }
 
 /// What this input could not answer.
-pub(super) fn push_not_asked(text: &mut String, not_asked: &[NotAsked]) {
+pub(super) fn push_not_checked(text: &mut String, not_asked: &[SkippedSource]) {
     if not_asked.is_empty() {
         return;
     }
@@ -187,47 +188,47 @@ pub(super) fn push_not_asked(text: &mut String, not_asked: &[NotAsked]) {
 }
 
 /// One finding: a line, and for what stops or warns what it was seen on and where to read on.
-pub(super) fn push_finding(text: &mut String, finding: &FindingReport, paint: Paint, now: Timestamp) {
+pub(super) fn push_finding(text: &mut String, finding: &FindingReport, style: Style, now: Timestamp) {
     let width = gate_width();
-    let indent = " ".repeat(2 + paint.mark_width() + 1 + width + 2);
-    let fine = is_fine(finding);
-    let reason = if fine { String::new() } else { format!("{}: ", finding.reason) };
+    let indent = " ".repeat(2 + style.mark_width() + 1 + width + 2);
+    let passing = is_passing(finding);
+    let reason = if passing { String::new() } else { format!("{}: ", finding.reason) };
     let message = if finding.message.is_empty() { "holds" } else { &finding.message };
-    let mut line = format!("  {} {:width$}  {reason}{}", paint.mark(finding.status), finding.id, tame(message));
-    if let (Some(instant), false) = (finding.since, fine) {
-        let _ = write!(line, ", since {}", since(instant, now));
+    let mut line = format!("  {} {:width$}  {reason}{}", style.mark(finding.status), finding.id, sanitize(message));
+    if let (Some(instant), false) = (finding.since, passing) {
+        let _ = write!(line, ", since {}", format_age(instant, now));
     }
     push(text, &line);
     // Passes stay short; what stops or warns shows what it was seen on and where to read on.
-    if fine {
+    if passing {
         return;
     }
-    for line in why::seen(&finding.evidence, finding.evidence_left_out, EVIDENCE_LINES) {
-        push(text, &format!("{indent}{}", paint.dim(&tame(&line))));
+    for line in findings::evidence_lines(&finding.evidence, finding.evidence_left_out, EVIDENCE_LINES) {
+        push(text, &format!("{indent}{}", style.dim(&sanitize(&line))));
     }
-    for line in why::way_out(finding) {
-        push(text, &format!("{indent}{}", tame(&line)));
+    for line in findings::remedy_lines(finding) {
+        push(text, &format!("{indent}{}", sanitize(&line)));
     }
 }
 
 /// The findings of several nodes, worst first; those that differ only by the node are told once, with the count.
-pub(super) fn push_folded(
+pub(super) fn push_grouped(
     text: &mut String,
-    nodes: &[Told<'_>],
+    nodes: &[NodeFindings<'_>],
     headline: impl Fn(&str) -> String,
-    paint: Paint,
+    style: Style,
     now: Timestamp,
 ) {
-    for same in why::folded(nodes) {
+    for same in findings::group_nodes(nodes) {
         let Some(((node, findings), rest)) = same.split_first() else { continue };
         push(text, "");
         push(text, &headline(node));
         for finding in findings {
-            push_finding(text, finding, paint, now);
+            push_finding(text, finding, style, now);
         }
         if !rest.is_empty() {
-            let names = list(rest.iter().map(|(node, _)| *node), NAMES_IN_A_LINE);
-            push(text, &format!("  the same for {} ({} nodes in all)", tame(&names), same.len()));
+            let names = list(rest.iter().map(|(node, _)| *node), MAX_NAMES_PER_LINE);
+            push(text, &format!("  the same for {} ({} nodes in all)", sanitize(&names), same.len()));
         }
     }
 }
@@ -241,12 +242,12 @@ fn common(nodes: &[NodeReport]) -> Vec<&FindingReport> {
     first.findings.iter().filter(|finding| rest.iter().all(|node| node.findings.contains(finding))).collect()
 }
 
-const fn is_fine(finding: &FindingReport) -> bool {
+const fn is_passing(finding: &FindingReport) -> bool {
     matches!(finding.status, Status::Pass | Status::NotApplicable)
 }
 
 fn some_of(names: &[String]) -> String {
-    list(names.iter().map(String::as_str), NAMES_IN_A_LINE)
+    list(names.iter().map(String::as_str), MAX_NAMES_PER_LINE)
 }
 
 fn gate_width() -> usize {
@@ -262,7 +263,7 @@ pub(super) fn push(text: &mut String, line: &str) {
 mod tests {
     use maint_core::api::{Evidence, Finding, Moment, Reason, Strategy, Trigger};
 
-    use super::super::{Clock, Origin, Paint, Question};
+    use super::super::{CheckParameters, Clock, Origin, Style};
     use super::*;
     use crate::cli::output::Glyphs;
 
@@ -289,7 +290,7 @@ mod tests {
     }
 
     fn report(answers: Vec<(&str, Vec<Finding>)>) -> CheckReport {
-        let question = Question {
+        let question = CheckParameters {
             scope: "reboot".to_owned(),
             strategy: Strategy::Drain,
             strategy_reason: "the scope's own".to_owned(),
@@ -310,9 +311,9 @@ mod tests {
     }
 
     #[test]
-    fn the_verdict_comes_first_then_why_then_the_command() {
-        let text = check(&report(vec![("worker2", vec![pass(), blocked()])]), Paint::PLAIN);
-        let wanted = "\
+    fn prints_verdict_findings_and_hint_in_order() {
+        let text = check(&report(vec![("worker2", vec![pass(), blocked()])]), Style::PLAIN);
+        let expected = "\
 worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
   scope reboot, strategy drain (the scope's own), moment start, unattended
   dump d, judged at 2026-11-30T01:30:57Z (as given by --now)
@@ -322,7 +323,7 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
                           Node a: status.x is 1, wanted 2
                           maint explain LonghornVolumeRebuilding
 ";
-        assert_eq!(text, wanted);
+        assert_eq!(text, expected);
     }
 
     #[test]
@@ -344,16 +345,16 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
                 "n BLOCKED by longhorn-volumes (LonghornVolumeRebuilding), 1 more, 2 warnings",
             ),
         ];
-        for (name, findings, wanted) in rows {
-            let text = check(&report(vec![("n", findings)]), Paint::PLAIN);
-            assert_eq!(text.lines().next(), Some(wanted), "{name}");
+        for (name, findings, expected) in rows {
+            let text = check(&report(vec![("n", findings)]), Style::PLAIN);
+            assert_eq!(text.lines().next(), Some(expected), "{name}");
         }
     }
 
     #[test]
-    fn what_all_nodes_share_is_told_once() {
+    fn shared_findings_are_printed_once() {
         let report = report(vec![("a", vec![pass(), blocked()]), ("b", vec![pass()])]);
-        let text = check(&report, Paint { glyphs: Glyphs::Ascii, colour: false });
+        let text = check(&report, Style { glyphs: Glyphs::Ascii, color: false });
         assert_eq!(text.lines().next(), Some("BLOCKED a; CLEAR b"));
         assert_eq!(text.matches("no halt").count(), 1, "{text}");
         assert!(text.contains("every node\n  OK    control               no halt\n"), "{text}");
@@ -361,20 +362,20 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
     }
 
     #[test]
-    fn what_is_fine_in_other_words_is_told_once_too() {
+    fn passes_with_different_messages_are_printed_once() {
         let pass = |message: &str| finding(GateId::Target, Status::Pass, Reason::Passed, message);
         let text =
-            check(&report(vec![("a", vec![pass("a is fine"), blocked()]), ("b", vec![pass("b is")])]), Paint::PLAIN);
+            check(&report(vec![("a", vec![pass("a is fine"), blocked()]), ("b", vec![pass("b is")])]), Style::PLAIN);
         assert!(text.contains("every node\n  √ target                holds for each node\n"), "{text}");
         assert!(!text.contains("b is") && !text.contains("a is fine"), "{text}");
     }
 
     #[test]
-    fn nodes_that_differ_only_by_name_are_told_once_and_the_worst_first() {
+    fn groups_similar_nodes_worst_first() {
         let of =
             |node, status| (node, vec![finding(GateId::Kured, status, Reason::KuredNotGated, &format!("on {node}"))]);
         let nodes = vec![of("w", Status::Warn), of("b", Status::Block), of("c", Status::Block), of("d", Status::Block)];
-        let text = check(&report(nodes), Paint::PLAIN);
+        let text = check(&report(nodes), Style::PLAIN);
         assert_eq!(text.matches("KuredNotGated: on ").count(), 2, "{text}");
         assert!(text.contains("  the same for c, d (3 nodes in all)\n\nw CLEAR"), "{text}");
     }
@@ -383,7 +384,7 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
     fn no_node_is_unknown() {
         let report = report(vec![]);
         assert_eq!(report.verdict, Verdict::Unknown);
-        assert!(check(&report, Paint::PLAIN).starts_with("UNKNOWN"));
+        assert!(check(&report, Style::PLAIN).starts_with("UNKNOWN"));
     }
 
     #[test]
@@ -394,14 +395,14 @@ worker2 BLOCKED by longhorn-volumes (LonghornVolumeRebuilding)
             ("2026-11-27T20:00:00Z", "2d 05:30:57 (2026-11-27T20:00:00Z)"),
             ("2026-11-30T01:31:00Z", "in the future (2026-11-30T01:31:00Z)"),
         ];
-        for (instant, wanted) in rows {
-            assert_eq!(since(instant.parse().expect("a time"), now()), wanted, "{instant}");
+        for (instant, expected) in rows {
+            assert_eq!(format_age(instant.parse().expect("a time"), now()), expected, "{instant}");
         }
     }
 
     #[test]
-    fn names_from_the_cluster_are_tamed() {
-        let text = check(&report(vec![("a\u{1b}[31m", vec![pass()])]), Paint::PLAIN);
+    fn sanitizes_names_from_the_cluster() {
+        let text = check(&report(vec![("a\u{1b}[31m", vec![pass()])]), Style::PLAIN);
         assert!(!text.contains('\u{1b}'), "{text}");
     }
 }

@@ -8,13 +8,13 @@ use maint_core::api::record::{MaintenanceReport, MaintenanceReportSpec, Maintena
 use maint_core::api::{Status, names};
 use maint_core::report::WindowVerdict;
 use maint_core::report::length;
-use maint_core::text::tame;
+use maint_core::text::sanitize;
 use serde::Serialize;
 
-use super::paint::Paint;
+use super::style::Style;
 use super::table::table;
-use super::text::since;
-use super::{dns, story};
+use super::text::format_age;
+use super::{details, dns};
 
 /// A report as one document for programs: `kind: MaintenanceReport`.
 #[derive(Debug, Clone, PartialEq, Serialize)]
@@ -52,7 +52,7 @@ impl ReportDocument {
 }
 
 /// How a report is marked.
-fn worth(verdict: &str) -> Status {
+fn severity_of(verdict: &str) -> Status {
     match verdict.parse() {
         Ok(WindowVerdict::Quiet | WindowVerdict::Done | WindowVerdict::Observed) => Status::Pass,
         Ok(WindowVerdict::Waiting) => Status::Warn,
@@ -63,25 +63,26 @@ fn worth(verdict: &str) -> Status {
 
 /// The report as text.
 #[must_use]
-pub fn report_text(report: &MaintenanceReport, paint: Paint, now: Timestamp) -> String {
-    if maint_core::monitor::is_ours(report) {
-        return super::monitor::text(report, paint, now);
+pub fn report_text(report: &MaintenanceReport, style: Style, now: Timestamp) -> String {
+    if maint_core::monitor::is_monitor_report(report) {
+        return super::monitor::text(report, style, now);
     }
     let name = report.metadata.name.as_deref().unwrap_or_default();
     let Some(status) = report.status.as_ref().filter(|status| !status.verdict.is_empty()) else {
-        return format!("{} {}\n", paint.mark(Status::Unknown), tame(&format!("{name} is being made")));
+        return format!("{} {}\n", style.mark(Status::Unknown), sanitize(&format!("{name} is being made")));
     };
-    let worth = worth(&status.verdict);
-    let line = tame(&format!("{}: {}", status.verdict.to_uppercase(), status.message));
-    let mut text = format!("{} {}\n", paint.mark(worth), paint.status(worth, &line));
+    let severity = severity_of(&status.verdict);
+    let line = sanitize(&format!("{}: {}", status.verdict.to_uppercase(), status.message));
+    let mut text = format!("{} {}\n", style.mark(severity), style.status(severity, &line));
     if let Some(window) = &report.spec.window {
-        let made = status.made_at.instant().map_or_else(String::new, |at| format!(", made {}", since(at, now)));
-        let context = format!("{} to {}, mode {}{made}", window.starts_at, window.ends_at, status.mode);
-        let _ = writeln!(text, "  {}", paint.dim(&tame(&context)));
+        let generated =
+            status.made_at.instant().map_or_else(String::new, |at| format!(", made {}", format_age(at, now)));
+        let context = format!("{} to {}, mode {}{generated}", window.starts_at, window.ends_at, status.mode);
+        let _ = writeln!(text, "  {}", style.dim(&sanitize(&context)));
     }
     runs(&mut text, status);
     skipped(&mut text, status, now);
-    story::messages(&mut text, &status.outbox);
+    details::notifications(&mut text, &status.outbox);
     text
 }
 
@@ -92,27 +93,33 @@ fn runs(text: &mut String, status: &MaintenanceReportStatus) {
         .map(|run| {
             let result =
                 if run.outcome.is_empty() { run.phase.to_string() } else { format!("{} ({})", run.phase, run.outcome) };
-            vec![tame(&run.node), tame(&result), length(run.seconds), tame(&run.record), tame(&run.message)]
+            vec![
+                sanitize(&run.node),
+                sanitize(&result),
+                length(run.seconds),
+                sanitize(&run.record),
+                sanitize(&run.message),
+            ]
         })
         .collect();
     section(text, "runs", &["NODE", "RESULT", "TOOK", "RECORD", "MESSAGE"], rows);
-    let rows = status.runs.iter().filter_map(|run| Some(vec![tame(&run.node), dns::figures(run.dns.as_ref()?)]));
+    let rows = status.runs.iter().filter_map(|run| Some(vec![sanitize(&run.node), dns::summary(run.dns.as_ref()?)]));
     section(text, "dns", &["NODE", "DURING ITS RUN"], rows.collect());
 }
 
 fn skipped(text: &mut String, status: &MaintenanceReportStatus, now: Timestamp) {
-    let time = |at: &str| at.parse::<Timestamp>().map_or_else(|_| "-".to_owned(), |at| since(at, now));
+    let time = |at: &str| at.parse::<Timestamp>().map_or_else(|_| "-".to_owned(), |at| format_age(at, now));
     let rows: Vec<Vec<String>> = status
         .skipped
         .iter()
         .map(|one| {
             let reason = if one.would_have_started { "would have begun" } else { &one.reason };
             vec![
-                tame(&one.node),
+                sanitize(&one.node),
                 time(one.asked_at.as_str()),
                 time(one.blocked_since.as_str()),
-                tame(if reason.is_empty() { "-" } else { reason }),
-                tame(&one.message),
+                sanitize(if reason.is_empty() { "-" } else { reason }),
+                sanitize(&one.message),
             ]
         })
         .collect();
@@ -178,10 +185,10 @@ mod tests {
     }
 
     #[test]
-    fn the_verdict_comes_first_and_nothing_steers_the_terminal() {
-        let text = report_text(&report(), Paint::PLAIN, at("06:00:00"));
-        let wanted = "× ATTENTION: nightly-2026-11-30: 1 node held (worker2); 1 node waiting (worker3)\n";
-        assert!(text.starts_with(wanted), "{text}");
+    fn prints_the_verdict_first_and_sanitizes_text() {
+        let text = report_text(&report(), Style::PLAIN, at("06:00:00"));
+        let expected = "× ATTENTION: nightly-2026-11-30: 1 node held (worker2); 1 node waiting (worker3)\n";
+        assert!(text.starts_with(expected), "{text}");
         for part in ["worker1 -> worker2 is broken\\u{1b}[31m", "LonghornRebuilding", "00:15:00", "and 2 more"] {
             assert!(text.contains(part), "{part} in\n{text}");
         }
@@ -195,14 +202,14 @@ mod tests {
         report.spec.kind = maint_core::api::ReportKind::PostCheck.as_str().into();
         let (verdict, message) = ("blocked".into(), "post-check (worker2 booted)".into());
         report.status = Some(MaintenanceReportStatus { verdict, message, ..MaintenanceReportStatus::default() });
-        let text = report_text(&report, Paint::PLAIN, at("06:00:00"));
+        let text = report_text(&report, Style::PLAIN, at("06:00:00"));
         assert!(text.starts_with("BLOCKED post-check (worker2 booted") && text.contains("--accept WHY"), "{text}");
     }
 
     #[test]
-    fn one_that_is_being_made_says_so() {
+    fn report_without_status_is_being_generated() {
         let mut report = report();
         report.status = None;
-        assert_eq!(report_text(&report, Paint::PLAIN, at("06:00:00")), "? window-nightly-2026-11-30 is being made\n");
+        assert_eq!(report_text(&report, Style::PLAIN, at("06:00:00")), "? window-nightly-2026-11-30 is being made\n");
     }
 }

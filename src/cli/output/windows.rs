@@ -7,14 +7,16 @@ use jiff::{SignedDuration, Timestamp};
 use maint_core::api::{Status, names};
 use maint_core::config::{Mode, Settings, Zone};
 use maint_core::report::length;
-use maint_core::windows::{self, Opening, WindowState, local, local_time, next_openings, told, universal};
+use maint_core::windows::{
+    self, Occurrence, WindowState, local, local_and_utc, local_time, next_occurrences, utc_time,
+};
 use serde::Serialize;
 
 use super::table::table;
-use super::{Clock, Paint};
+use super::{Clock, Style};
 
 /// Openings that are told.
-const NEXT: u8 = 5;
+const UPCOMING_COUNT: u8 = 5;
 
 /// The answer of `maint windows`: additive within `maint.dev/v1`.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
@@ -37,19 +39,19 @@ pub struct WindowsReport {
     /// Whether mode and windows let an unattended run start now; gates are not asked.
     pub may_start: bool,
     /// The stretch that is open; none while closed.
-    pub open: Option<OpenReport>,
+    pub open: Option<OpenPeriodReport>,
     /// What closed last; none while open.
-    pub last: Option<OpeningReport>,
+    pub last: Option<OccurrenceReport>,
     /// What opens next, the earliest first.
-    pub next: Vec<OpeningReport>,
+    pub next: Vec<OccurrenceReport>,
 }
 
 /// A stretch that is open.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct OpenReport {
+pub struct OpenPeriodReport {
     /// The opening that counts.
-    pub opening: OpeningReport,
+    pub opening: OccurrenceReport,
     /// Since when some window is open without a gap.
     pub since: Timestamp,
     /// The last instant at which a run may start; it may be over.
@@ -61,7 +63,7 @@ pub struct OpenReport {
 /// One opening.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct OpeningReport {
+pub struct OccurrenceReport {
     /// Window and day.
     pub id: String,
     /// Name of the window.
@@ -90,19 +92,19 @@ impl WindowsReport {
     pub fn new(settings: &Settings, now: Timestamp, clock: Clock) -> Self {
         let expected = SignedDuration::from_secs(settings.expected_duration_seconds);
         let all = &settings.windows;
-        let told = |opening: Opening| {
+        let to_report = |opening: Occurrence| {
             // Windows that touch are one: the opening's own end may not be the last word.
             let latest_start = match windows::state(all, expected, opening.starts_at) {
                 WindowState::Open(open) if open.latest_start >= opening.starts_at => Some(open.latest_start),
                 _ => None,
             };
-            OpeningReport::new(opening, latest_start)
+            OccurrenceReport::new(opening, latest_start)
         };
         let (open, last) = match windows::state(all, expected, now) {
-            WindowState::Closed(closed) => (None, closed.last.map(told)),
+            WindowState::Closed(closed) => (None, closed.last.map(to_report)),
             WindowState::Open(open) => {
                 let (since, latest_start, ends_at) = (open.since, open.latest_start, open.ends_at);
-                (Some(OpenReport { opening: told(open.opening), since, latest_start, ends_at }), None)
+                (Some(OpenPeriodReport { opening: to_report(open.opening), since, latest_start, ends_at }), None)
             }
         };
         let in_time = open.as_ref().is_some_and(|open| now <= open.latest_start);
@@ -117,7 +119,7 @@ impl WindowsReport {
             may_start: in_time && settings.mode == Mode::Auto,
             open,
             last,
-            next: next_openings(all, now, NEXT).into_iter().map(told).collect(),
+            next: next_occurrences(all, now, UPCOMING_COUNT).into_iter().map(to_report).collect(),
         }
     }
 
@@ -130,26 +132,26 @@ impl WindowsReport {
                 }
                 Some(next) => {
                     let wait = length(next.starts_at.duration_since(self.now).as_secs());
-                    let opens = told(next.starts_at, &next.rules);
+                    let opens = local_and_utc(next.starts_at, &next.rules);
                     (Status::NotApplicable, format!("CLOSED: {} opens in {wait}, {opens}", next.window))
                 }
             };
         };
         let (window, zone) = (&open.opening.window, &open.opening.rules);
         let left = length(open.ends_at.duration_since(self.now).as_secs());
-        let stop = format!("hard stop in {left}, {}", told(open.ends_at, zone));
+        let stop = format!("hard stop in {left}, {}", local_and_utc(open.ends_at, zone));
         if self.now > open.latest_start {
             return (Status::Warn, format!("TOO LATE: {window} is open, and nothing starts in it any more; {stop}"));
         }
-        let latest = told(open.latest_start, zone);
+        let latest = local_and_utc(open.latest_start, zone);
         let status = if self.may_start { Status::Pass } else { Status::Warn };
         (status, format!("OPEN: {window}, for starts until {latest}; {stop}"))
     }
 }
 
-impl OpeningReport {
-    fn new(opening: Opening, latest_start: Option<Timestamp>) -> Self {
-        let Opening { window, day, starts_at, ends_at, zone } = &opening;
+impl OccurrenceReport {
+    fn new(opening: Occurrence, latest_start: Option<Timestamp>) -> Self {
+        let Occurrence { window, day, starts_at, ends_at, zone } = &opening;
         Self {
             id: opening.id(),
             window: window.clone(),
@@ -167,21 +169,21 @@ impl OpeningReport {
     fn row(&self) -> Vec<String> {
         let latest = self.latest_start.map_or_else(|| "never".to_owned(), |at| local_time(at, &self.rules));
         let closes = local_time(self.ends_at, &self.rules);
-        let both = format!("{} to {}", universal(self.starts_at), universal(self.ends_at));
+        let both = format!("{} to {}", utc_time(self.starts_at), utc_time(self.ends_at));
         vec![self.id.clone(), self.local_start.clone(), latest, closes, both]
     }
 }
 
 /// The windows as text.
 #[must_use]
-pub fn windows(report: &WindowsReport, paint: Paint) -> String {
+pub fn windows(report: &WindowsReport, style: Style) -> String {
     let (status, verdict) = report.verdict();
-    let mut text = format!("{} {}\n", paint.mark(status), paint.status(status, &verdict));
+    let mut text = format!("{} {}\n", style.mark(status), style.status(status, &verdict));
     if let Some(open) = &report.open {
-        let since = told(open.since, &open.opening.rules);
+        let since = local_and_utc(open.since, &open.opening.rules);
         let _ = writeln!(text, "  opening {}, open since {since}", open.opening.id);
     } else if let Some(last) = &report.last {
-        let _ = writeln!(text, "  {} closed {}", last.id, told(last.ends_at, &last.rules));
+        let _ = writeln!(text, "  {} closed {}", last.id, local_and_utc(last.ends_at, &last.rules));
     }
     let mode = match report.mode {
         Mode::Observe => {
@@ -200,7 +202,8 @@ pub fn windows(report: &WindowsReport, paint: Paint) -> String {
     );
     if !report.next.is_empty() {
         let head = ["NEXT", "OPENS", "LATEST START", "CLOSES", "UTC"].map(str::to_owned).to_vec();
-        let rows: Vec<Vec<String>> = std::iter::once(head).chain(report.next.iter().map(OpeningReport::row)).collect();
+        let rows: Vec<Vec<String>> =
+            std::iter::once(head).chain(report.next.iter().map(OccurrenceReport::row)).collect();
         text.push('\n');
         text.push_str(&table(&rows));
     }
@@ -221,7 +224,7 @@ mod tests {
         r#"windows = [{ name = "night", days = ["mon"], start = "01:30", duration = "2h", zone = "Europe/Berlin" }]"#;
 
     #[test]
-    fn the_first_line_says_whether_and_when() {
+    fn first_line_shows_state_and_times() {
         let auto = |text: &str| format!("mode = \"auto\"\n{text}");
         let rows: [(&str, String, &str, bool, &str); 6] = [
             (
@@ -255,16 +258,16 @@ mod tests {
                 "‼ NEVER: no window is configured, so that nothing ever starts unattended\n  mode auto",
             ),
         ];
-        for (name, text, time, may_start, wanted) in rows {
+        for (name, text, time, may_start, expected) in rows {
             let report = report(&text, time);
             assert_eq!(report.may_start, may_start, "{name}");
-            let shown = windows(&report, Paint::PLAIN);
-            assert!(shown.starts_with(wanted), "{name}: {shown}");
+            let shown = windows(&report, Style::PLAIN);
+            assert!(shown.starts_with(expected), "{name}: {shown}");
         }
     }
 
     #[test]
-    fn windows_that_touch_have_room_together() {
+    fn adjacent_windows_share_their_time() {
         let two = r#"windows = [
             { name = "a", days = ["mon"], start = "02:00", duration = "20m", zone = "UTC" },
             { name = "b", days = ["mon"], start = "02:20", duration = "20m", zone = "UTC" },
@@ -272,7 +275,7 @@ mod tests {
         let report = report(two, "01:00:00");
         let latest: Vec<Option<Timestamp>> = report.next.iter().take(2).map(|next| next.latest_start).collect();
         assert_eq!(latest, [Some(at("02:10:00")), None]);
-        let shown = windows(&report, Paint::PLAIN);
+        let shown = windows(&report, Style::PLAIN);
         assert!(shown.contains("b-2026-11-30  Mon 2026-11-30 02:20 UTC  never "), "{shown}");
     }
 }

@@ -25,16 +25,16 @@ pub struct Fault {
     /// Status code; 0 cuts the connection.
     pub code: u16,
     /// Whether the request takes effect all the same.
-    pub done: bool,
+    pub applied: bool,
 }
 
 #[derive(Default)]
 struct State {
     records: BTreeMap<String, Value>,
-    asked: Vec<String>,
+    requests: Vec<String>,
     faults: Vec<Fault>,
     leader: Option<Leader>,
-    looks: usize,
+    polls: usize,
     version: u64,
     boot_id: String,
     without_crds: bool,
@@ -122,11 +122,11 @@ impl Cluster {
     }
 
     /// A wish of kured for worker2 on boot b1, with this annotation of the last question.
-    pub fn wish_of_kured(self, name: &str, asked: &str) -> Self {
+    pub fn kured_request(self, name: &str, request: &str) -> Self {
         let cluster = self.record(name, "Pending");
         cluster.with(|state| {
             let record = state.records.get_mut(name).expect("just made");
-            record["metadata"]["annotations"] = json!({"maint.dev/asked": asked});
+            record["metadata"]["annotations"] = json!({"maint.dev/asked": request});
             for (field, value) in [("action", "kured"), ("trigger", "unattended"), ("bootID", "b1")] {
                 record["spec"][field] = json!(value);
             }
@@ -156,13 +156,13 @@ impl Cluster {
 
     /// The writes, as `METHOD name field`.
     pub fn writes(&self) -> Vec<String> {
-        self.with(|state| state.asked.iter().filter(|asked| !asked.starts_with("GET")).cloned().collect())
+        self.with(|state| state.requests.iter().filter(|request| !request.starts_with("GET")).cloned().collect())
     }
 
     /// The only record that is not among the given names.
-    pub fn made(&self, but: &[&str]) -> Value {
+    pub fn created(&self, except: &[&str]) -> Value {
         self.with(|state| {
-            let mut records = state.records.iter().filter(|(name, _)| !but.contains(&name.as_str()));
+            let mut records = state.records.iter().filter(|(name, _)| !except.contains(&name.as_str()));
             let record = records.next().expect("a record").1.clone();
             assert!(records.next().is_none(), "one record only");
             record
@@ -176,42 +176,43 @@ impl Cluster {
         let cluster = self.clone();
         let service = tower::service_fn(move |request: http::Request<Body>| {
             let cluster = cluster.clone();
-            async move { cluster.answer(request).await }
+            async move { cluster.respond(request).await }
         });
-        let access = Access::of(kube::Config::new("http://127.0.0.1:1".parse().expect("a URL"))).expect("an access");
+        let access =
+            Access::from_config(kube::Config::new("http://127.0.0.1:1".parse().expect("a URL"))).expect("an access");
         let client = kube::Client::new(service, "default");
-        Session::of(settings, Clock::simulated(start), Rng::seeded(7), access, client)
+        Session::new(settings, Clock::simulated(start), Rng::seeded(7), access, client)
     }
 
-    async fn answer(&self, request: http::Request<Body>) -> Result<http::Response<Body>, std::io::Error> {
+    async fn respond(&self, request: http::Request<Body>) -> Result<http::Response<Body>, std::io::Error> {
         use http_body_util::BodyExt as _;
         let (head, body) = request.into_parts();
         let bytes = body.collect().await.map_err(std::io::Error::other)?.to_bytes();
         let body: Value = serde_json::from_slice(&bytes).unwrap_or(Value::Null);
-        let (code, answer) = self.with(|state| state.answer(head.method.as_str(), head.uri.path(), &body));
+        let (code, response) = self.with(|state| state.respond(head.method.as_str(), head.uri.path(), &body));
         if code == 0 {
             return Err(std::io::ErrorKind::ConnectionReset.into());
         }
-        let body = Body::from(serde_json::to_vec(&answer).expect("JSON"));
+        let body = Body::from(serde_json::to_vec(&response).expect("JSON"));
         Ok(http::Response::builder().status(code).body(body).expect("a response"))
     }
 }
 
 impl State {
-    fn answer(&mut self, method: &str, path: &str, body: &Value) -> (u16, Value) {
+    fn respond(&mut self, method: &str, path: &str, body: &Value) -> (u16, Value) {
         let name = path.strip_prefix(RECORDS).map(|rest| rest.trim_start_matches('/').to_owned());
         let fields = body["spec"].as_object().map(|spec| spec.keys().cloned().collect::<Vec<_>>().join(","));
         let mut line = format!("{method} {}", name.as_deref().unwrap_or(path));
         if method == "PATCH" {
             line = format!("{line} {}", fields.unwrap_or_default());
         }
-        self.asked.push(line.clone());
+        self.requests.push(line.clone());
         let fault = self.faults.iter().position(|fault| fault.method == method && line.contains(fault.part));
         let fault = fault.map(|index| self.faults.remove(index));
-        if let Some(Fault { code, done: false, .. }) = fault {
+        if let Some(Fault { code, applied: false, .. }) = fault {
             return (code, failure("it went wrong"));
         }
-        let answer = match name {
+        let response = match name {
             Some(_) if self.without_crds => (404, json!("404 page not found")),
             Some(name) => self.on_records(method, &name, body),
             None if path == "/apis/apps/v1/daemonsets" => (200, self.daemon_sets()),
@@ -219,7 +220,7 @@ impl State {
             None if path == "/api/v1/nodes" => (200, self.nodes()),
             None => (404, failure("nothing here")),
         };
-        fault.map_or(answer, |fault| (fault.code, failure("it went wrong")))
+        fault.map_or(response, |fault| (fault.code, failure("it went wrong")))
     }
 
     fn on_records(&mut self, method: &str, name: &str, body: &Value) -> (u16, Value) {
@@ -242,10 +243,10 @@ impl State {
             }
             ("GET", _) => {
                 let Some(record) = self.records.get_mut(name) else { return (404, failure("not found")) };
-                self.looks += 1;
+                self.polls += 1;
                 if let Some(leader) = &mut self.leader {
                     let before = record.clone();
-                    leader(record, self.looks);
+                    leader(record, self.polls);
                     if *record != before {
                         record["metadata"]["resourceVersion"] = version;
                     }
@@ -254,8 +255,8 @@ impl State {
             }
             ("PATCH", _) => {
                 let Some(record) = self.records.get_mut(name) else { return (404, failure("not found")) };
-                let wanted = &body["metadata"]["resourceVersion"];
-                if !wanted.is_null() && *wanted != record["metadata"]["resourceVersion"] {
+                let expected = &body["metadata"]["resourceVersion"];
+                if !expected.is_null() && *expected != record["metadata"]["resourceVersion"] {
                     return (409, failure("the object has been modified"));
                 }
                 for (field, value) in body["spec"].as_object().into_iter().flatten() {
@@ -333,7 +334,7 @@ pub fn status(phase: &str, outcome: &str) -> Value {
 }
 
 /// A status in Acting, with a go for boot b1 that is valid until then.
-pub fn go(until: &str) -> Value {
+pub fn granted(until: &str) -> Value {
     let mut go = status("Acting", "");
     go["intent"] = json!({"bootId": "b1", "at": "2026-11-30T01:00:00Z", "validUntil": until});
     go

@@ -3,22 +3,22 @@
 use super::{Exit, run};
 use crate::cli::tests::cluster::Cluster;
 
-const GHOST: &str =
+const DELETED_NODE: &str =
     r#"{"nodeID":"worker9","metadata":{"unschedulable":false},"created":"2026-11-20T01:00:00Z","TTL":0}"#;
 const NODE: &str = r#"{"nodeID":"worker1","TTL":0}"#;
-const OURS: &str = r#"{"nodeID":"maint:worker2","maint":{"maintenance":"r"}}"#;
+const HELD_BY_MAINT: &str = r#"{"nodeID":"maint:worker2","maint":{"maintenance":"r"}}"#;
 
 /// Name, lock, concurrency, phase of record `r` of worker2, arguments, exit, what is said, the lock afterwards.
 type Row<'a> = (&'a str, Option<&'a str>, usize, &'a str, &'a [&'a str], Exit, &'a str, Option<&'a str>);
 
 #[tokio::test(start_paused = true)]
-async fn a_person_takes_a_holder_out() {
-    let two = format!(r#"{{"locks":[{GHOST},{NODE}],"maxOwners":2}}"#);
+async fn releases_a_holder() {
+    let two = format!(r#"{{"locks":[{DELETED_NODE},{NODE}],"maxOwners":2}}"#);
     let one = r#"{"locks":[{"TTL":0,"nodeID":"worker1"}],"maxOwners":2}"#;
     let held: &[&str] = &["--holder", "worker9"];
     let rows: [Row<'_>; 15] = [
-        ("a ghost", Some(GHOST), 1, "Succeeded", held, Exit::Fine, "", None),
-        ("a ghost of two", Some(&two), 2, "Succeeded", held, Exit::Fine, "", Some(one)),
+        ("a ghost", Some(DELETED_NODE), 1, "Succeeded", held, Exit::Success, "", None),
+        ("a ghost of two", Some(&two), 2, "Succeeded", held, Exit::Success, "", Some(one)),
         (
             "a node, without a word",
             Some(NODE),
@@ -29,7 +29,7 @@ async fn a_person_takes_a_holder_out() {
             "say --yes if you are sure",
             Some(NODE),
         ),
-        ("a node", Some(NODE), 1, "Succeeded", &["--holder", "worker1", "--yes"], Exit::Fine, "", None),
+        ("a node", Some(NODE), 1, "Succeeded", &["--holder", "worker1", "--yes"], Exit::Success, "", None),
         (
             "nobody",
             Some(NODE),
@@ -61,73 +61,73 @@ async fn a_person_takes_a_holder_out() {
             "before: anna",
             Some("anna"),
         ),
-        ("garbage", Some("anna"), 1, "Succeeded", &["--garbage", "--yes"], Exit::Fine, "", None),
-        ("the wrong format", Some(NODE), 2, "Succeeded", &["--garbage", "--yes"], Exit::Fine, "", None),
+        ("garbage", Some("anna"), 1, "Succeeded", &["--garbage", "--yes"], Exit::Success, "", None),
+        ("the wrong format", Some(NODE), 2, "Succeeded", &["--garbage", "--yes"], Exit::Success, "", None),
         (
             "no garbage",
-            Some(GHOST),
+            Some(DELETED_NODE),
             1,
             "Succeeded",
             &["--garbage", "--yes"],
             Exit::Usage,
             "the lock is no garbage",
-            Some(GHOST),
+            Some(DELETED_NODE),
         ),
         (
             "a hold in use",
-            Some(OURS),
+            Some(HELD_BY_MAINT),
             1,
             "BackingOut",
             &["--holder", "maint:worker2", "--yes"],
             Exit::Conflict,
             "the run r (BackingOut) needs it",
-            Some(OURS),
+            Some(HELD_BY_MAINT),
         ),
         (
             "a hold that is over",
-            Some(OURS),
+            Some(HELD_BY_MAINT),
             1,
             "Cancelled",
             &["--holder", "maint:worker2", "--yes"],
-            Exit::Fine,
+            Exit::Success,
             "",
             None,
         ),
         (
             "another DaemonSet",
-            Some(GHOST),
+            Some(DELETED_NODE),
             1,
             "Succeeded",
             &["--holder", "worker9", "--daemon-set", "a/b"],
             Exit::Usage,
             "there are: kube-system/kured",
-            Some(GHOST),
+            Some(DELETED_NODE),
         ),
         (
             "this DaemonSet",
-            Some(GHOST),
+            Some(DELETED_NODE),
             1,
             "Succeeded",
             &["--holder", "worker9", "--daemon-set", "kube-system/kured"],
-            Exit::Fine,
+            Exit::Success,
             "",
             None,
         ),
     ];
-    for (row, lock, concurrency, phase, arguments, exit, said, after) in rows {
+    for (row, lock, concurrency, phase, arguments, exit, message, after) in rows {
         let cluster = Cluster::new().record("r", phase).kured(lock, concurrency);
         let (got, text) = run(&cluster, &[&["lock", "release"], arguments].concat()).await;
         assert_eq!(got, exit, "{row}: {text}");
-        assert!(text.contains(said), "{row}: {text}");
+        assert!(text.contains(message), "{row}: {text}");
         assert_eq!(cluster.lock().as_deref(), after, "{row}");
-        assert_eq!(cluster.writes().len(), usize::from(exit == Exit::Fine), "{row}: one write, or none");
+        assert_eq!(cluster.writes().len(), usize::from(exit == Exit::Success), "{row}: one write, or none");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lock_that_changed_is_not_written_over() {
+async fn does_not_overwrite_a_changed_lock() {
     for (row, then) in [("taken by another", Some(NODE)), ("given back", None)] {
-        let cluster = Cluster::new().record("r", "Succeeded").kured(Some(GHOST), 1).lock_becomes(then);
+        let cluster = Cluster::new().record("r", "Succeeded").kured(Some(DELETED_NODE), 1).lock_becomes(then);
         let (exit, text) = run(&cluster, &["lock", "release", "--holder", "worker9"]).await;
         assert_eq!(exit, Exit::Conflict, "{row}: {text}");
         assert!(text.contains("kured's lock is no longer what was read"), "{row}: {text}");

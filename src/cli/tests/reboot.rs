@@ -18,45 +18,51 @@ async fn reboot(cluster: &Cluster, action: Option<&str>, settings: &str) -> (Exi
     run_in(cluster, &arguments, Interrupts::none(), settings).await
 }
 
-fn well() -> Cluster {
+fn healthy() -> Cluster {
     Cluster::new().leader(steps(vec![status("Succeeded", "Proven")]))
 }
 
 #[tokio::test(start_paused = true)]
-async fn kured_acts_where_it_asks_us_else_a_pod_where_it_may() {
+async fn prefers_a_gated_kured_over_a_pod() {
     let both = format!("{IMAGE}{POD}");
     let rows = [
-        ("kured asks us", well().gated_kured(&[]), None, IMAGE, "kured"),
-        ("kured asks us, and a pod may", well().gated_kured(&[]), None, &both, "kured"),
-        ("kured asks nobody, and a pod may", well().kured_with(&[]), None, &both, "pod"),
-        ("no kured, and a pod may", well(), None, POD, "pod"),
-        ("a pod was named", well().gated_kured(&[]), Some("pod"), IMAGE, "pod"),
-        ("a person was named", well().gated_kured(&[]), Some("external"), IMAGE, "external"),
-        ("kured was named", well().gated_kured(&[]), Some("kured"), &both, "kured"),
-        ("named, and its flags say otherwise: the gate judges", well().kured_with(&[]), Some("kured"), IMAGE, "kured"),
-        ("kured wants one itself: no sentinel is needed", well().gated_kured(&[]).annotated(), None, "", "kured"),
+        ("kured asks us", healthy().gated_kured(&[]), None, IMAGE, "kured"),
+        ("kured asks us, and a pod may", healthy().gated_kured(&[]), None, &both, "kured"),
+        ("kured asks nobody, and a pod may", healthy().kured_with(&[]), None, &both, "pod"),
+        ("no kured, and a pod may", healthy(), None, POD, "pod"),
+        ("a pod was named", healthy().gated_kured(&[]), Some("pod"), IMAGE, "pod"),
+        ("a person was named", healthy().gated_kured(&[]), Some("external"), IMAGE, "external"),
+        ("kured was named", healthy().gated_kured(&[]), Some("kured"), &both, "kured"),
+        (
+            "named, and its flags say otherwise: the gate judges",
+            healthy().kured_with(&[]),
+            Some("kured"),
+            IMAGE,
+            "kured",
+        ),
+        ("kured wants one itself: no sentinel is needed", healthy().gated_kured(&[]).annotated(), None, "", "kured"),
         (
             "the same with a command",
-            well().gated_kured(&["--reboot-sentinel-command=x"]).annotated(),
+            healthy().gated_kured(&["--reboot-sentinel-command=x"]).annotated(),
             None,
             "",
             "kured",
         ),
     ];
-    for (row, cluster, action, settings, wanted) in rows {
-        assert_eq!(reboot(&cluster, action, settings).await, (Exit::Fine, String::new()), "{row}");
-        assert_eq!(cluster.made(&[])["spec"]["action"], wanted, "{row}");
+    for (row, cluster, action, settings, expected) in rows {
+        assert_eq!(reboot(&cluster, action, settings).await, (Exit::Success, String::new()), "{row}");
+        assert_eq!(cluster.created(&[])["spec"]["action"], expected, "{row}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn nobody_who_can_act_is_told_with_what_helps_and_nothing_is_written() {
-    let forbidden = |code| Fault { method: "GET", part: "daemonsets", code, done: false };
+async fn fails_with_a_hint_if_no_action_is_available() {
+    let forbidden = |code| Fault { method: "GET", part: "daemonsets", code, applied: false };
     let command = ["--reboot-sentinel-command=needs-restarting -r"];
     let rows: Vec<(&str, Cluster, Option<&str>, &str, Exit, &[&str])> = vec![
         (
             "no kured, no pod",
-            well(),
+            healthy(),
             None,
             IMAGE,
             Exit::Usage,
@@ -64,7 +70,7 @@ async fn nobody_who_can_act_is_told_with_what_helps_and_nothing_is_written() {
         ),
         (
             "kured asks nobody, no pod",
-            well().kured_with(&[]),
+            healthy().kured_with(&[]),
             None,
             IMAGE,
             Exit::Usage,
@@ -73,10 +79,10 @@ async fn nobody_who_can_act_is_told_with_what_helps_and_nothing_is_written() {
                 "maint run NODE",
             ],
         ),
-        ("no kured", well(), Some("kured"), IMAGE, Exit::Usage, &["kured is not installed: no DaemonSet runs it"]),
+        ("no kured", healthy(), Some("kured"), IMAGE, Exit::Usage, &["kured is not installed: no DaemonSet runs it"]),
         (
             "no image",
-            well().gated_kured(&[]),
+            healthy().gated_kured(&[]),
             Some("kured"),
             "",
             Exit::Usage,
@@ -84,7 +90,7 @@ async fn nobody_who_can_act_is_told_with_what_helps_and_nothing_is_written() {
         ),
         (
             "no image, and a pod may: it is not taken for it",
-            well().gated_kured(&[]),
+            healthy().gated_kured(&[]),
             None,
             POD,
             Exit::Usage,
@@ -92,7 +98,7 @@ async fn nobody_who_can_act_is_told_with_what_helps_and_nothing_is_written() {
         ),
         (
             "a command",
-            well().gated_kured(&command),
+            healthy().gated_kured(&command),
             Some("kured"),
             IMAGE,
             Exit::Usage,
@@ -102,7 +108,7 @@ async fn nobody_who_can_act_is_told_with_what_helps_and_nothing_is_written() {
         ),
         (
             "a wish that somebody else may have sent",
-            well().gated_kured(&[]).wish_of_kured("w", ELSEWHERE),
+            healthy().gated_kured(&[]).kured_request("w", ELSEWHERE),
             Some("kured"),
             "",
             Exit::Usage,
@@ -110,7 +116,7 @@ async fn nobody_who_can_act_is_told_with_what_helps_and_nothing_is_written() {
         ),
         (
             "forbidden",
-            well().fault(forbidden(403)),
+            healthy().fault(forbidden(403)),
             None,
             POD,
             Exit::Error,
@@ -118,7 +124,7 @@ async fn nobody_who_can_act_is_told_with_what_helps_and_nothing_is_written() {
         ),
         (
             "a server that fails",
-            well().fault(forbidden(500)),
+            healthy().fault(forbidden(500)),
             None,
             POD,
             Exit::Unknown,
@@ -137,19 +143,19 @@ async fn nobody_who_can_act_is_told_with_what_helps_and_nothing_is_written() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wish_of_kured_is_superseded_and_what_it_asked_is_taken_along() {
+async fn supersedes_kureds_request_and_keeps_its_query() {
     let rows: [(&str, Option<&str>, Value); 2] =
         [("by kured", None, json!(BY_KURED)), ("by a pod: nobody waits for a question", Some("pod"), Value::Null)];
-    for (row, action, wanted) in rows {
-        let cluster = well().gated_kured(&[]).wish_of_kured("w", BY_KURED);
-        assert_eq!(reboot(&cluster, action, "").await, (Exit::Fine, String::new()), "{row}");
+    for (row, action, expected) in rows {
+        let cluster = healthy().gated_kured(&[]).kured_request("w", BY_KURED);
+        assert_eq!(reboot(&cluster, action, "").await, (Exit::Success, String::new()), "{row}");
         assert_eq!(cluster.writes(), ["PATCH w supersededBy", "POST "], "{row}");
-        let made = cluster.made(&["w"]);
-        assert_eq!(made["metadata"]["annotations"]["maint.dev/asked"], wanted, "{row}");
-        assert_eq!(made["spec"]["trigger"], "manual", "{row}");
+        let created = cluster.created(&["w"]);
+        assert_eq!(created["metadata"]["annotations"]["maint.dev/asked"], expected, "{row}");
+        assert_eq!(created["spec"]["trigger"], "manual", "{row}");
     }
     // A wish of an earlier boot says nothing of this one.
-    let cluster = well().gated_kured(&[]).wish_of_kured("w", BY_KURED);
+    let cluster = healthy().gated_kured(&[]).kured_request("w", BY_KURED);
     cluster.boot("b2");
     assert_eq!(reboot(&cluster, Some("kured"), "").await.0, Exit::Usage);
     assert_eq!(cluster.writes(), Vec::<String>::new());

@@ -7,7 +7,7 @@ use clap::Parser as _;
 use super::Cli;
 
 /// The words of a line up to a comment or a pipe; what is in double quotes becomes one word.
-fn words(line: &str) -> Vec<String> {
+fn arguments(line: &str) -> Vec<String> {
     let plain: String = line
         .split('"')
         .zip([false, true].into_iter().cycle())
@@ -17,7 +17,7 @@ fn words(line: &str) -> Vec<String> {
 }
 
 #[test]
-fn every_command_in_a_runbook_is_one() {
+fn every_runbook_command_parses() {
     let (mut count, mut bad) = (0, Vec::new());
     for folder in ["runbooks", "runbooks/operations", "runbooks/guide"] {
         let entries = Path::new(env!("CARGO_MANIFEST_DIR")).join(folder).read_dir().expect("a folder");
@@ -27,7 +27,9 @@ fn every_command_in_a_runbook_is_one() {
             for line in code.filter(|line| line.starts_with("maint ")) {
                 count += 1;
                 bad.extend(
-                    Cli::try_parse_from(words(line)).err().map(|error| format!("{}: {line}: {error}", path.display())),
+                    Cli::try_parse_from(arguments(line))
+                        .err()
+                        .map(|error| format!("{}: {line}: {error}", path.display())),
                 );
             }
         }

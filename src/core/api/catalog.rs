@@ -2,7 +2,7 @@
 //!
 //! The gates are declared here too. Each table is a macro that passes its rows to a callback macro.
 
-use super::Heals;
+use super::SelfResolving;
 use super::gate::names;
 
 /// The built-in gates in output order. A row is `Variant = "id", module;` and `gates::module::GATE` is its spec.
@@ -423,8 +423,8 @@ macro_rules! declare_reasons {
         }
 
         /// The default remediation of a reason.
-        pub(super) const fn usual(reason: Reason) -> (Heals, &'static str) {
-            match reason { $(Reason::$variant => (Heals::$heals, $needs),)* }
+        pub(super) const fn default_remediation(reason: Reason) -> (SelfResolving, &'static str) {
+            match reason { $(Reason::$variant => (SelfResolving::$heals, $needs),)* }
         }
     };
 }
@@ -435,7 +435,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn reasons_fit_an_event() {
+    fn reasons_are_valid_event_reasons() {
         // Events accept a reason of up to 128 characters in PascalCase.
         for reason in Reason::ALL {
             let name = reason.as_str();

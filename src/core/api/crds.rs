@@ -22,11 +22,11 @@ pub fn crds() -> Result<Vec<Value>, serde_json::Error> {
 const SPEC_SCHEMA: &str = "/spec/versions/0/schema/openAPIV3Schema/properties/spec";
 
 /// Written once at creation.
-const FIXED: &[&str] = &["nodeName", "scope", "action", "trigger"];
+const IMMUTABLE: &[&str] = &["nodeName", "scope", "action", "trigger"];
 /// Fixed as well, and may be left out.
-const FIXED_IF_SET: &[&str] = &["strategy", "startTimeoutSeconds", "bootID"];
+const IMMUTABLE_OPTIONAL: &[&str] = &["strategy", "startTimeoutSeconds", "bootID"];
 /// Said once: a second one cannot take its place, so two programs never run one command.
-const ONCE: &[&str] = &["claimed", "actionDone", "supersededBy"];
+const WRITE_ONCE: &[&str] = &["claimed", "actionDone", "supersededBy"];
 
 fn rules() -> Vec<Value> {
     let list =
@@ -48,10 +48,10 @@ fn rules() -> Vec<Value> {
             "strategy is none of ours",
         ),
     ];
-    for field in FIXED {
+    for field in IMMUTABLE {
         rules.push(rule(format!("self.{field} == oldSelf.{field}"), &format!("{field} cannot change")));
     }
-    for field in FIXED_IF_SET {
+    for field in IMMUTABLE_OPTIONAL {
         rules.push(rule(
             format!(
                 "has(self.{field}) == has(oldSelf.{field}) && (!has(self.{field}) || self.{field} == oldSelf.{field})"
@@ -59,7 +59,7 @@ fn rules() -> Vec<Value> {
             &format!("{field} cannot change"),
         ));
     }
-    for field in ONCE {
+    for field in WRITE_ONCE {
         rules.push(rule(
             format!("!has(oldSelf.{field}) || (has(self.{field}) && self.{field} == oldSelf.{field})"),
             &format!("{field} can be said once"),
@@ -77,7 +77,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_crds_have_their_names_status_and_rules() {
+    fn crds_have_names_status_and_validation_rules() {
         let crds = crds().expect("schemas");
         let names: Vec<&str> = crds.iter().filter_map(|crd| crd["metadata"]["name"].as_str()).collect();
         assert_eq!(names, ["maintenances.maint.dev", "maintenancereports.maint.dev"]);
@@ -88,7 +88,7 @@ mod tests {
         assert!(spec["x-kubernetes-validations"].as_array().is_some_and(|rules| rules.len() > 8));
         // Every field that a rule names exists.
         let properties = spec["properties"].as_object().expect("properties");
-        for field in FIXED.iter().chain(FIXED_IF_SET).chain(ONCE) {
+        for field in IMMUTABLE.iter().chain(IMMUTABLE_OPTIONAL).chain(WRITE_ONCE) {
             assert!(properties.contains_key(*field), "{field}");
         }
     }

@@ -5,7 +5,7 @@ use serde::Serialize;
 
 use super::gate::names;
 use super::record::{EvidenceRecord, FindingRecord};
-use super::{GateId, Outlook, Reason};
+use super::{GateId, Reason, Remediation};
 use crate::mutant;
 
 names! {
@@ -51,8 +51,8 @@ impl Evidence {
 }
 
 impl From<&EvidenceRecord> for Evidence {
-    fn from(kept: &EvidenceRecord) -> Self {
-        Self::new(&kept.object, &kept.field, &kept.value, &kept.wanted)
+    fn from(stored: &EvidenceRecord) -> Self {
+        Self::new(&stored.object, &stored.field, &stored.value, &stored.wanted)
     }
 }
 
@@ -66,7 +66,7 @@ impl From<&Evidence> for EvidenceRecord {
 impl FindingRecord {
     /// Whether it blocks or is unknown.
     #[must_use]
-    pub fn stops(&self) -> bool {
+    pub fn blocks(&self) -> bool {
         matches!(self.status.parse(), Ok(Status::Block | Status::Unknown))
     }
 }
@@ -96,7 +96,7 @@ pub struct Finding {
     pub since: Option<Timestamp>,
     /// What would end it; none for what is fine.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub outlook: Option<Outlook>,
+    pub outlook: Option<Remediation>,
 }
 
 impl Finding {
@@ -105,7 +105,7 @@ impl Finding {
 
     /// Whether this answer stops a run (a gate of policy `warn` never does: its status is lowered before).
     #[must_use]
-    pub fn stops(&self) -> bool {
+    pub fn blocks(&self) -> bool {
         mutant!(UnknownPasses if self.status == Status::Unknown => return false);
         matches!(self.status, Status::Block | Status::Unknown)
     }

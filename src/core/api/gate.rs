@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn an_unknown_name_gets_the_nearest_one() {
+    fn unknown_name_suggests_the_closest_match() {
         let error = "longhorn-volume".parse::<GateId>().expect_err("no such gate");
         assert_eq!(error.nearest.as_deref(), Some("longhorn-volumes"));
         assert!(error.to_string().starts_with("unknown gate `longhorn-volume`, did you mean `longhorn-volumes`?"));

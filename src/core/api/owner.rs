@@ -35,7 +35,7 @@ pub struct Hold {
 /// Node annotation `maint.dev/proven`: the boot that a run or a post-check found good.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Proven {
+pub struct VerifiedBoot {
     /// `status.nodeInfo.bootID` of that boot; never empty.
     #[serde(rename = "bootID")]
     pub boot_id: String,
@@ -67,7 +67,7 @@ pub struct Halt {
 /// cluster.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Asked {
+pub struct LastQuery {
     /// When, by the clock of the replica that heard it; for people and for the end of a wish.
     pub at: Timestamp,
     /// What it heard: `go`, or the name of the refusal.
@@ -76,13 +76,13 @@ pub struct Asked {
     #[serde(default)]
     pub epoch: i64,
     /// Where it came from.
-    pub source: QuestionSource,
+    pub source: QueryOrigin,
 }
 
 /// Where a question came from, as far as its sender's address tells.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "kebab-case")]
-pub enum QuestionSource {
+pub enum QueryOrigin {
     /// The address of kured's pod on the node, or of the node.
     Kured,
     /// Another address: somewhere between kured and us addresses are rewritten, or it was somebody else.
@@ -147,7 +147,7 @@ impl Document for Hold {
     const KIND: &'static str = "hold";
 }
 
-impl Document for Proven {
+impl Document for VerifiedBoot {
     const KIND: &'static str = "proven";
 
     fn validate(&self) -> Result<(), String> {
@@ -159,7 +159,7 @@ impl Document for Halt {
     const KIND: &'static str = "halt";
 }
 
-impl Document for Asked {
+impl Document for LastQuery {
     const KIND: &'static str = "asked";
 
     fn validate(&self) -> Result<(), String> {
@@ -169,7 +169,7 @@ impl Document for Asked {
 
 /// Whether something that ends at `until` is over; without an end it never is.
 #[must_use]
-pub fn is_over(until: Option<Timestamp>, now: Timestamp) -> bool {
+pub fn is_expired(until: Option<Timestamp>, now: Timestamp) -> bool {
     until.is_some_and(|until| now >= until)
 }
 
@@ -178,10 +178,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_documents_round_trip_in_the_agreed_spelling() {
+    fn documents_round_trip() {
         let at: Timestamp = "2026-11-30T01:00:00Z".parse().expect("a time");
         let owner = Owner { maintenance: "u-1".into(), term: 7 };
-        let proven = Proven { boot_id: "b-1".into(), at };
+        let proven = VerifiedBoot { boot_id: "b-1".into(), at };
         let hold = Hold { by: "anna".into(), reason: "disk".into(), until: None };
         let halt = Halt { by: "anna".into(), reason: "disk".into(), since: at, until: Some(at) };
         let text = |value: serde_json::Result<String>| value.expect("JSON");
@@ -198,12 +198,12 @@ mod tests {
             assert_eq!(written, wanted);
         }
         assert_eq!(Owner::parse(r#"{"maintenance":"u-1","term":7}"#), Ok(owner));
-        assert_eq!(Proven::parse(r#"{"bootID":"b-1","at":"2026-11-30T01:00:00Z"}"#), Ok(proven));
+        assert_eq!(VerifiedBoot::parse(r#"{"bootID":"b-1","at":"2026-11-30T01:00:00Z"}"#), Ok(proven));
         assert_eq!(Hold::parse(r#"{"by":"anna","reason":"disk","until":null,"later":[1]}"#), Ok(hold));
     }
 
     #[test]
-    fn what_cannot_be_read_says_why() {
+    fn invalid_documents_report_the_problem() {
         let rows = [
             ("empty", "", "EOF while parsing a value"),
             ("a bare word", "true", "it is no JSON object"),
@@ -221,16 +221,16 @@ mod tests {
         }
         assert!(Hold::parse(r#"{"by":"anna","reason":"disk","until":"tomorrow"}"#).is_err());
         assert!(Hold::parse(r#"{"by":"anna","reason":"disk","until":0}"#).is_err());
-        assert!(Proven::parse(r#"{"bootID":"","at":"2026-11-30T01:00:00Z"}"#).is_err());
+        assert!(VerifiedBoot::parse(r#"{"bootID":"","at":"2026-11-30T01:00:00Z"}"#).is_err());
         assert!(Halt::parse(r#"{"by":"anna","reason":"disk"}"#).is_err());
     }
 
     #[test]
-    fn an_end_is_over_from_its_second_on() {
+    fn expires_at_the_exact_second() {
         let at = |second| Timestamp::from_second(second).expect("a time");
         let rows = [(None, false), (Some(at(99)), true), (Some(at(100)), true), (Some(at(101)), false)];
         for (until, over) in rows {
-            assert_eq!(is_over(until, at(100)), over, "{until:?}");
+            assert_eq!(is_expired(until, at(100)), over, "{until:?}");
         }
     }
 }

@@ -95,19 +95,19 @@ pub struct MaintenanceSpec {
     pub overrides: Vec<Override>,
     /// A person's word, see [`Word`]; the same holds for the four below.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub approved: Option<Word>,
+    pub approved: Option<OperatorCommand>,
     /// Verify again now, go on when green, or (`accept`) as if green.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub resume: Option<Word>,
+    pub resume: Option<OperatorCommand>,
     /// Call it off.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub cancel: Option<Word>,
+    pub cancel: Option<OperatorCommand>,
     /// A program took the command; it runs at most once.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub claimed: Option<Word>,
+    pub claimed: Option<OperatorCommand>,
     /// The external action is over.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub action_done: Option<Word>,
+    pub action_done: Option<OperatorCommand>,
     /// Name of a newer record for the node that takes this one's place; a pending record then ends Cancelled.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub superseded_by: Option<String>,
@@ -128,7 +128,7 @@ pub struct Override {
 /// A word of a person or program.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct Word {
+pub struct OperatorCommand {
     /// Who.
     pub by: String,
     /// When, RFC 3339 UTC.
@@ -226,10 +226,10 @@ pub struct MaintenanceStatus {
     pub accepted_by: String,
     /// The last `resume` that was dealt with: a word is obeyed once, whatever anybody's clock says.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub heard_resume: Option<Word>,
+    pub heard_resume: Option<OperatorCommand>,
     /// The last `cancel` that was dealt with after commit.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub heard_cancel: Option<Word>,
+    pub heard_cancel: Option<OperatorCommand>,
     /// How BackingOut will end: `Failed` or `Cancelled`.
     #[serde(skip_serializing_if = "Lenient::is_empty")]
     pub ends_as: Lenient<Phase>,
@@ -382,7 +382,7 @@ pub struct KuredRecord {
     pub lock_gone_since: Option<Time>,
     /// A grant that was offered and withdrawn: kured may still act on the `go` that it heard.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub closing: Option<Closing>,
+    pub closing: Option<WithdrawnGrant>,
     /// With another action than kured: when our hold of kured's lock was first seen.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub held_since: Option<Time>,
@@ -402,7 +402,7 @@ const fn is_zero(number: &i64) -> bool {
 /// A withdrawn grant, until it is proven that nobody acts on it any more.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase", default)]
-pub struct Closing {
+pub struct WithdrawnGrant {
     /// When kured's lock was first seen in our hands.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub taken_at: Option<Time>,
@@ -453,13 +453,13 @@ pub struct FindingRecord {
     pub evidence_left_out: Option<i64>,
     /// What would end it.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub outlook: Option<OutlookRecord>,
+    pub outlook: Option<RemediationRecord>,
 }
 
 /// The way out of a finding, kept.
 #[derive(Debug, Clone, PartialEq, Eq, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "camelCase")]
-pub struct OutlookRecord {
+pub struct RemediationRecord {
     /// What would unblock it.
     pub needs: String,
     /// Whether that comes without a person: yes, perhaps or no.

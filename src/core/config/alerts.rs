@@ -35,7 +35,7 @@ impl Default for Alerts {
 impl Alerts {
     /// Who is asked, and where; none where nobody is configured.
     #[must_use]
-    pub fn asked(&self) -> Option<(&'static str, String)> {
+    pub fn endpoint(&self) -> Option<(&'static str, String)> {
         let of = |base: &str, path: &str| format!("{}{path}", base.trim_end_matches('/'));
         if !self.alertmanager.is_empty() {
             let path = "/api/v2/alerts?active=true&silenced=false&inhibited=false";

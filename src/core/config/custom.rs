@@ -5,7 +5,7 @@ use std::fmt;
 use serde::{Deserialize, Serialize};
 
 use super::{PodSelection, Settings};
-use crate::api::{CustomId, GateId, Moment, Policy, Word};
+use crate::api::{CustomId, GateId, InternedName, Moment, Policy};
 
 /// Stands for the name of the node that is asked about.
 const NODE: &str = "$node";
@@ -21,13 +21,13 @@ pub struct CustomGate {
     /// Its id in every output, and for `--override`.
     pub id: CustomId,
     /// What its answer is worth, unless `[gates]` says otherwise.
-    #[serde(default = "require")]
+    #[serde(default = "default_policy")]
     pub policy: Policy,
     /// When it is asked.
-    #[serde(default = "at_start")]
+    #[serde(default = "default_moments")]
     pub moments: Vec<Moment>,
     /// How long its request may take.
-    #[serde(default = "five")]
+    #[serde(default = "default_timeout_seconds")]
     pub timeout_seconds: u64,
     /// What to do when it stops a run. Findings have the first line, `maint explain` all.
     #[serde(default)]
@@ -40,28 +40,28 @@ pub struct CustomGate {
     pub http: Option<Http>,
 }
 
-const fn require() -> Policy {
+const fn default_policy() -> Policy {
     Policy::Require
 }
 
-fn at_start() -> Vec<Moment> {
+fn default_moments() -> Vec<Moment> {
     vec![Moment::Start]
 }
 
-const fn five() -> u64 {
+const fn default_timeout_seconds() -> u64 {
     5
 }
 
-const fn ones() -> Expect {
+const fn default_expect() -> Expect {
     Expect::Ones
 }
 
-const fn ok() -> u16 {
+const fn default_status() -> u16 {
     200
 }
 
-const fn each() -> Over {
-    Over::Each
+const fn default_over() -> CelInput {
+    CelInput::Each
 }
 
 /// An expression over objects of one kind.
@@ -69,11 +69,11 @@ const fn each() -> Over {
 #[serde(deny_unknown_fields)]
 pub struct Cel {
     /// As in a manifest: `v1`, `apps/v1`.
-    pub api_version: Word,
+    pub api_version: InternedName,
     /// As in a manifest.
-    pub kind: Word,
+    pub kind: InternedName,
     /// The plural name, as in rights.
-    pub resource: Word,
+    pub resource: InternedName,
     /// Only objects of this namespace.
     pub namespace: Option<String>,
     /// Only objects of this name.
@@ -82,8 +82,8 @@ pub struct Cel {
     #[serde(default)]
     pub labels: PodSelection,
     /// What the expression is given.
-    #[serde(default = "each")]
-    pub over: Over,
+    #[serde(default = "default_over")]
+    pub over: CelInput,
     /// What must be true.
     pub expression: String,
     /// Whether a selection without objects is judged too.
@@ -93,7 +93,7 @@ pub struct Cel {
 
 crate::api::names! {
     /// What an expression is given.
-    Over, "subject", {
+    CelInput, "subject", {
         /// One `object` after the other.
         Each = "each",
         /// All at once, as `objects`.
@@ -110,7 +110,7 @@ pub struct PromQl {
     /// The query.
     pub query: String,
     /// Which answer is the good one.
-    #[serde(default = "ones")]
+    #[serde(default = "default_expect")]
     pub expect: Expect,
 }
 
@@ -131,7 +131,7 @@ pub struct Http {
     /// What is fetched.
     pub url: String,
     /// The good status.
-    #[serde(default = "ok")]
+    #[serde(default = "default_status")]
     pub status: u16,
     /// Text that the body must have.
     #[serde(default)]
@@ -140,7 +140,7 @@ pub struct Http {
 
 /// What a gate asks about one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Question {
+pub enum CustomCheck {
     /// Of the API.
     Cel(Cel),
     /// Of a Prometheus.
@@ -153,7 +153,7 @@ const WHILE_CORDONED: &[Moment] = &[Moment::Handover, Moment::Verify];
 const BEFORE_THE_REBOOT: &[Moment] = &[Moment::Start, Moment::Handover];
 
 /// Words that speak of what a run causes or cures, the moments at which it is so, and what it is.
-const OWN_DOING: &[(&[&str], &[Moment], &str)] = &[
+const SELF_DEPENDENCIES: &[(&[&str], &[Moment], &str)] = &[
     (&["unschedulable", "Unschedulable", "taint"], WHILE_CORDONED, "maint has cordoned the node"),
     (&["robustness", "ceph.health", "ceph_health"], WHILE_CORDONED, "storage heals only after the uncordon"),
     (
@@ -188,55 +188,54 @@ impl CustomGate {
 
     /// What it asks, as it is written; none unless that is exactly one thing.
     #[must_use]
-    pub fn question(&self) -> Option<Question> {
+    pub fn check(&self) -> Option<CustomCheck> {
         match (&self.cel, &self.promql, &self.http) {
-            (Some(cel), None, None) => Some(Question::Cel(cel.clone())),
-            (None, Some(query), None) => Some(Question::PromQl(query.clone())),
-            (None, None, Some(probe)) => Some(Question::Http(probe.clone())),
+            (Some(cel), None, None) => Some(CustomCheck::Cel(cel.clone())),
+            (None, Some(query), None) => Some(CustomCheck::PromQl(query.clone())),
+            (None, None, Some(probe)) => Some(CustomCheck::Http(probe.clone())),
             _ => None,
         }
     }
 
     /// Whether the answer differs from node to node.
     #[must_use]
-    pub fn names_the_node(&self) -> bool {
-        self.question().is_some_and(|mut question| question.texts().iter().any(|text| text.contains(NODE)))
+    pub fn is_per_node(&self) -> bool {
+        self.check().is_some_and(|mut check| check.texts().iter().any(|text| text.contains(NODE)))
     }
 
     /// What it asks about a node. None for a name that no Node can have: that could change the question.
     #[must_use]
-    pub fn question_about(&self, node: &str) -> Option<Question> {
-        let plain =
-            |part: &str| !part.is_empty() && part.chars().all(|sign| matches!(sign, 'a'..='z' | '0'..='9' | '-'));
-        let mut question = self.question()?;
-        for text in question.texts().into_iter().filter(|text| text.contains(NODE)) {
+    pub fn check_for(&self, node: &str) -> Option<CustomCheck> {
+        let plain = |part: &str| !part.is_empty() && part.chars().all(|ch| matches!(ch, 'a'..='z' | '0'..='9' | '-'));
+        let mut check = self.check()?;
+        for text in check.texts().into_iter().filter(|text| text.contains(NODE)) {
             *text = node.split('.').all(plain).then(|| text.replace(NODE, node))?;
         }
-        Some(question)
+        Some(check)
     }
 
     /// Why it may wait, at one of these moments, for the very run that waits for it. Told by its words, so a guess.
     #[must_use]
     pub fn self_dependence(&self, moments: &[Moment]) -> Option<String> {
-        let text = self.question()?.to_string();
-        OWN_DOING.iter().find_map(|(words, when, why)| {
-            let word = words.iter().find(|word| text.contains(**word))?;
+        let text = self.check()?.to_string();
+        SELF_DEPENDENCIES.iter().find_map(|(keywords, when, why)| {
+            let word = keywords.iter().find(|word| text.contains(**word))?;
             let moment = moments.iter().find(|moment| when.contains(moment))?;
             Some(format!("may depend on what maint itself causes: it reads `{word}` at {moment}, when {why}"))
         })
     }
 }
 
-impl Question {
+impl CustomCheck {
     /// Whether something looks like the placeholder and is not replaced by the name alone: it would match no node, and a
     /// gate that wants nothing on the node would hold for ever.
-    pub(super) fn misspells_the_node(mut self) -> bool {
-        let is_slip = |rest: &str| match rest.strip_prefix("node") {
+    pub(super) fn has_invalid_placeholder(mut self) -> bool {
+        let is_typo = |rest: &str| match rest.strip_prefix("node") {
             Some(after) => after.starts_with(|next: char| next.is_ascii_alphanumeric() || next == '_'),
             None => rest.trim_start_matches(['{', '(']).to_ascii_lowercase().starts_with("node"),
         };
         matches!(&self, Self::PromQl(query) if query.url.contains('$'))
-            || self.texts().iter().any(|text| text.split('$').skip(1).any(is_slip))
+            || self.texts().iter().any(|text| text.split('$').skip(1).any(is_typo))
     }
 
     /// The texts in which `$node` counts.
@@ -252,7 +251,7 @@ impl Question {
 impl Http {
     /// Its URL without the query, which may hold a token.
     #[must_use]
-    pub fn place(&self) -> &str {
+    pub fn url_without_query(&self) -> &str {
         self.url.split('?').next().unwrap_or_default()
     }
 }
@@ -270,13 +269,17 @@ impl Cel {
     }
 }
 
-impl fmt::Display for Question {
+impl fmt::Display for CustomCheck {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
             Self::Cel(cel) => write!(f, "`{}` of {}", cel.expression.trim(), cel.selection()),
             Self::PromQl(PromQl { url, query, expect }) => write!(f, "`{}` gives {expect} at {url}", query.trim()),
-            Self::Http(probe) if probe.contains.is_empty() => write!(f, "{} answers {}", probe.place(), probe.status),
-            Self::Http(probe) => write!(f, "{} answers {} with `{}`", probe.place(), probe.status, probe.contains),
+            Self::Http(probe) if probe.contains.is_empty() => {
+                write!(f, "{} answers {}", probe.url_without_query(), probe.status)
+            }
+            Self::Http(probe) => {
+                write!(f, "{} answers {} with `{}`", probe.url_without_query(), probe.status, probe.contains)
+            }
         }
     }
 }
@@ -290,8 +293,8 @@ impl Settings {
     /// What is allowed and probably not meant.
     #[must_use]
     pub fn warnings(&self) -> Vec<String> {
-        let binding = self.custom.iter().filter(|gate| gate.policy_in(self) == Policy::Require);
-        binding
+        let required = self.custom.iter().filter(|gate| gate.policy_in(self) == Policy::Require);
+        required
             .filter_map(|gate| Some(format!("gate {} {}", gate.gate(), gate.self_dependence(&gate.moments)?)))
             .collect()
     }

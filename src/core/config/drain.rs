@@ -27,7 +27,7 @@ pub struct DrainRule {
     #[serde(default)]
     pub pods: PodSelection,
     /// Whether they are evicted at all.
-    #[serde(default = "Then::unsaid")]
+    #[serde(default = "Then::default_value")]
     pub then: Then,
     /// Lower ones go first; 0 is the order of pods without a rule. maint's own pod is last whatever this says.
     #[serde(default)]
@@ -55,7 +55,7 @@ crate::api::names! {
 
 impl Then {
     /// What is done where a rule does not say.
-    const fn unsaid() -> Self {
+    const fn default_value() -> Self {
         Self::Evict
     }
 }

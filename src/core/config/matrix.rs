@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use crate::api::names::POD_LOG;
 use crate::matrix::Probe;
-use crate::matrix::pace::LEAST_PERIOD_SECONDS;
+use crate::matrix::rate_limit::MIN_PERIOD_SECONDS;
 
 /// How the matrix is asked.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
@@ -28,7 +28,7 @@ impl Default for MatrixSettings {
             probe: Probe::NodeProxy,
             full_matrix_limit: 100,
             pod_log_namespace: POD_LOG.to_owned(),
-            pod_log_period_seconds: LEAST_PERIOD_SECONDS,
+            pod_log_period_seconds: MIN_PERIOD_SECONDS,
         }
     }
 }

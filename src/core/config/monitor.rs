@@ -25,7 +25,7 @@ impl Default for MonitorSettings {
 impl MonitorSettings {
     /// Whether there is anything to look for.
     #[must_use]
-    pub const fn is_on(&self) -> bool {
+    pub const fn is_enabled(&self) -> bool {
         self.post_check || self.sweep_seconds > 0
     }
 }

@@ -69,7 +69,7 @@ pub enum NotifyError {
     },
     /// Two receivers have one name: records could not tell who got a message.
     #[error("two receivers are named `{0}`: records tell by name who got a message")]
-    NameTwice(String),
+    DuplicateName(String),
     /// Neither or both of `..._file` and `..._env` are set.
     #[error("receiver `{receiver}`: set exactly one of `{what}_file` and `{what}_env`")]
     NotOneSource {
@@ -95,7 +95,7 @@ impl Notify {
                 return Err(NotifyError::NoName { kind, number: index + 1 });
             }
             if !names.insert(name) {
-                return Err(NotifyError::NameTwice(name.to_owned()));
+                return Err(NotifyError::DuplicateName(name.to_owned()));
             }
         }
         self.slack.iter().try_for_each(|receiver| receiver.url().map(drop))?;
@@ -182,15 +182,15 @@ mod tests {
                 Err("receiver `pager`: set exactly one of `secret_file` and `secret_env`"),
             ),
         ];
-        for (name, text, wanted) in rows {
+        for (name, text, expected) in rows {
             let notify: Notify = toml::from_str(text).expect(name);
             let found = notify.check().map_err(|error| error.to_string());
-            assert_eq!(found, wanted.map_err(str::to_owned), "{name}");
+            assert_eq!(found, expected.map_err(str::to_owned), "{name}");
         }
     }
 
     #[test]
-    fn a_url_has_no_place_in_the_configuration() {
+    fn rejects_an_inline_url() {
         let error =
             toml::from_str::<Notify>("[[slack]]\nname = 'team'\nurl = 'https://h/x'\n").expect_err("unknown key");
         assert!(error.to_string().contains("unknown field `url`"), "{error}");

@@ -59,7 +59,7 @@ impl ConfigErrors {
 
     /// As a compiler shows errors: the line, a caret, the help.
     #[must_use]
-    pub fn render(&self, colour: bool) -> String {
+    pub fn render(&self, color: bool) -> String {
         let groups: Vec<Group<'_>> = self
             .errors
             .iter()
@@ -73,7 +73,7 @@ impl ConfigErrors {
                 }
             })
             .collect();
-        let renderer = if colour { Renderer::styled() } else { Renderer::plain() };
+        let renderer = if color { Renderer::styled() } else { Renderer::plain() };
         // One report for each, since groups of one report share the width of the line numbers only.
         groups.iter().map(|group| renderer.render(std::slice::from_ref(group))).collect::<Vec<_>>().join("\n\n")
     }
@@ -83,19 +83,19 @@ impl ConfigErrors {
 const IS_MISSING: &str = "is missing";
 
 /// Whether what a rule misses in an entry of a list is there, and was taken out for an error of its own.
-fn is_taken_out(path: &[String], problem: &str, rest: &DeTable<'_>, whole: &DeTable<'_>) -> bool {
+fn was_removed(path: &[String], problem: &str, rest: &DeTable<'_>, original: &DeTable<'_>) -> bool {
     let [list, number, key] = path else { return false };
     let of =
-        |table: &DeTable<'_>, wanted: &dyn Fn(usize, &Range<usize>) -> bool| -> Option<(Range<usize>, Vec<String>)> {
+        |table: &DeTable<'_>, expected: &dyn Fn(usize, &Range<usize>) -> bool| -> Option<(Range<usize>, Vec<String>)> {
             let (_, value) = table.iter().find(|(name, _)| name.get_ref() == list.as_str())?;
-            let entry = entries(value).iter().enumerate().find(|(index, entry)| wanted(*index, &entry.span()))?.1;
+            let entry = entries(value).iter().enumerate().find(|(index, entry)| expected(*index, &entry.span()))?.1;
             let DeValue::Table(inner) = entry.get_ref() else { return None };
             Some((entry.span(), inner.iter().map(|(key, _)| key.get_ref().to_string()).collect()))
         };
     let Some((span, left)) = of(rest, &|index, _| number.parse() == Ok(index)) else { return false };
-    let Some((_, written)) = of(whole, &|_, found| *found == span) else { return false };
-    let told = |one: &String| one == key || problem.contains(&format!("`{one}`"));
-    written.iter().any(|one| told(one) && !left.contains(one))
+    let Some((_, written)) = of(original, &|_, found| *found == span) else { return false };
+    let is_mentioned = |one: &String| one == key || problem.contains(&format!("`{one}`"));
+    written.iter().any(|one| is_mentioned(one) && !left.contains(one))
 }
 
 /// Line and column of a byte, both from 1; the column counts characters.
@@ -126,42 +126,41 @@ impl Settings {
         };
         let (document, syntax) = DeTable::parse_recoverable(text);
         if !syntax.is_empty() {
-            return fail(syntax.iter().map(|error| of_toml(error, text)).collect());
+            return fail(syntax.iter().map(|error| from_toml_error(error, text)).collect());
         }
         let mut errors: Vec<ConfigError> = Vec::new();
-        let mut taken_out: Vec<Range<usize>> = Vec::new();
+        let mut removed_spans: Vec<Range<usize>> = Vec::new();
         let settings = loop {
-            match Self::deserialize(toml::Deserializer::from(rest(&document, &taken_out))) {
+            match Self::deserialize(toml::Deserializer::from(without_spans(&document, &removed_spans))) {
                 Ok(settings) => break settings,
                 Err(error) => {
-                    let error = of_toml(&error, text);
-                    let can_go_on = remove_at(rest(&document, &taken_out).get_mut(), &error.span);
-                    taken_out.push(error.span.clone());
+                    let error = from_toml_error(&error, text);
+                    let can_continue = remove_at(without_spans(&document, &removed_spans).get_mut(), &error.span);
+                    removed_spans.push(error.span.clone());
                     if !is_consequence(document.get_ref(), &error) {
                         errors.push(error);
                     }
                     // What cannot be taken out ends the search: the errors so far are still all true.
-                    if !can_go_on {
+                    if !can_continue {
                         return fail(errors);
                     }
                 }
             }
         };
-        let rest = rest(&document, &taken_out);
+        let rest = without_spans(&document, &removed_spans);
         for rule in RULES {
-            for (path, problem) in (rule.broken)(&settings) {
-                if problem.starts_with(IS_MISSING) && is_taken_out(&path, &problem, rest.get_ref(), document.get_ref())
-                {
+            for (path, problem) in (rule.check)(&settings) {
+                if problem.starts_with(IS_MISSING) && was_removed(&path, &problem, rest.get_ref(), document.get_ref()) {
                     continue;
                 }
                 // Numbers of list entries count what is left; what was taken out of a table is found in the whole.
                 let span = span_of(rest.get_ref(), &path).or_else(|| span_of(document.get_ref(), &path));
                 let message = format!("`{}` {problem}", dotted(&as_written(&path, rest.get_ref(), document.get_ref())));
                 let span = span.unwrap_or(0..0);
-                errors.push(ConfigError { span, message, help: Some(rule.why.to_owned()) });
+                errors.push(ConfigError { span, message, help: Some(rule.help.to_owned()) });
             }
         }
-        errors.extend(expressions(&settings, rest.get_ref(), compile));
+        errors.extend(expression_errors(&settings, rest.get_ref(), compile));
         if errors.is_empty() { Ok(settings) } else { fail(errors) }
     }
 }
@@ -180,7 +179,7 @@ impl Settings {
 type Compile<'a> = &'a dyn Fn(&Cel) -> Result<(), String>;
 
 /// The expressions that do not compile, but for those that a rule has refused already.
-fn expressions(settings: &Settings, table: &DeTable<'_>, compile: Compile<'_>) -> Vec<ConfigError> {
+fn expression_errors(settings: &Settings, table: &DeTable<'_>, compile: Compile<'_>) -> Vec<ConfigError> {
     let found = settings.custom.iter().enumerate().filter_map(|(index, gate)| {
         let cel = gate
             .cel
@@ -195,9 +194,9 @@ fn expressions(settings: &Settings, table: &DeTable<'_>, compile: Compile<'_>) -
 }
 
 /// The document without what was complained about.
-fn rest<'i>(document: &Spanned<DeTable<'i>>, taken_out: &[Range<usize>]) -> Spanned<DeTable<'i>> {
+fn without_spans<'i>(document: &Spanned<DeTable<'i>>, removed_spans: &[Range<usize>]) -> Spanned<DeTable<'i>> {
     let mut rest = document.clone();
-    for span in taken_out {
+    for span in removed_spans {
         remove_at(rest.get_mut(), span);
     }
     rest
@@ -269,7 +268,7 @@ fn encloses(outer: &Range<usize>, span: &Range<usize>) -> bool {
 }
 
 /// A path with its number in the file, where entries before it were taken out of a list.
-fn as_written(path: &[String], rest: &DeTable<'_>, whole: &DeTable<'_>) -> Vec<String> {
+fn as_written(path: &[String], rest: &DeTable<'_>, original: &DeTable<'_>) -> Vec<String> {
     let list = |table: &DeTable<'_>, key: &str| -> Vec<Range<usize>> {
         let found = table.iter().find(|(name, _)| name.get_ref() == key);
         found.into_iter().flat_map(|(_, value)| entries(value)).map(Spanned::span).collect()
@@ -277,7 +276,7 @@ fn as_written(path: &[String], rest: &DeTable<'_>, whole: &DeTable<'_>) -> Vec<S
     let mut path = path.to_vec();
     if let [key, number, ..] = path.as_mut_slice()
         && let Some(span) = number.parse().ok().and_then(|number: usize| list(rest, key).get(number).cloned())
-        && let Some(at) = list(whole, key).iter().position(|written| *written == span)
+        && let Some(at) = list(original, key).iter().position(|written| *written == span)
     {
         *number = at.to_string();
     }
@@ -317,7 +316,7 @@ fn span_of(table: &DeTable<'_>, path: &[String]) -> Option<Range<usize>> {
 }
 
 /// An error of the parser or of serde, with a nearest key where the key is unknown.
-fn of_toml(error: &toml::de::Error, text: &str) -> ConfigError {
+fn from_toml_error(error: &toml::de::Error, text: &str) -> ConfigError {
     let span = error.span().unwrap_or(0..0);
     let span = span.start.min(text.len())..span.end.min(text.len());
     let message = error.message().trim().to_owned();

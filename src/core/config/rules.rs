@@ -12,93 +12,94 @@ use super::Settings;
 use crate::api::{GateId, Moment, Policy};
 
 /// A broken rule: the path of the value and what is wrong with it.
-type Broken = Vec<(Vec<String>, String)>;
+type Violations = Vec<(Vec<String>, String)>;
 
 /// One rule over the settings.
 pub(super) struct Rule {
     /// Why it must hold: shown as help.
-    pub why: &'static str,
+    pub help: &'static str,
     /// Where it does not.
-    pub broken: fn(&Settings) -> Broken,
+    pub check: fn(&Settings) -> Violations,
 }
 
 /// Two renewals of a kubelet's Lease, in seconds.
-const LEAST_LEASE_AGE: i64 = 20;
+const MIN_LEASE_AGE: i64 = 20;
 /// How often k3s writes the EtcdIsVoter heartbeat at least, in seconds.
-const LEAST_HEARTBEAT_AGE: i64 = 300;
+const MIN_HEARTBEAT_AGE: i64 = 300;
 
 /// What one node may be expected to take, in seconds: a minute to a day.
-const LEAST_EXPECTED: i64 = 60;
-const MOST_EXPECTED: i64 = 86_400;
+const MIN_EXPECTED_DURATION: i64 = 60;
+const MAX_EXPECTED_DURATION: i64 = 86_400;
 
 /// Evictions at a time: each holds a connection, and 32 are no faster than 16 (measured).
-const MOST_PARALLEL: i64 = 32;
+const MAX_PARALLEL_EVICTIONS: i64 = 32;
 
 /// The longest wait of a run, in seconds: a week.
-const LONGEST_WAIT: i64 = 604_800;
+const MAX_TIMEOUT: i64 = 604_800;
 
 /// All rules.
 pub(super) const RULES: &[Rule] = &[
     Rule {
-        why: "with 0 no run could ever start; `maint halt` stops everything",
-        broken: |s| at_least(&["limits", "max_unavailable"], s.limits.max_unavailable.into(), 1),
+        help: "with 0 no run could ever start; `maint halt` stops everything",
+        check: |s| at_least(&["limits", "max_unavailable"], s.limits.max_unavailable.into(), 1),
     },
     Rule {
-        why: "a kubelet renews its Lease every 10 s: below two renewals healthy nodes would look dead",
-        broken: |s| {
-            at_least(&["limits", "node_lease_max_age_seconds"], s.limits.node_lease_max_age_seconds, LEAST_LEASE_AGE)
+        help: "a kubelet renews its Lease every 10 s: below two renewals healthy nodes would look dead",
+        check: |s| {
+            at_least(&["limits", "node_lease_max_age_seconds"], s.limits.node_lease_max_age_seconds, MIN_LEASE_AGE)
         },
     },
     Rule {
-        why: "DNS needs a ready replica at every moment; switch the gate off instead if DNS does not matter",
-        broken: |s| {
-            let mut broken = at_least(&["coredns", "min_replicas"], s.coredns.min_replicas.into(), 1);
-            broken.extend(at_least(&["coredns", "min_nodes"], s.coredns.min_nodes.into(), 1));
-            broken
+        help: "DNS needs a ready replica at every moment; switch the gate off instead if DNS does not matter",
+        check: |s| {
+            let mut violations = at_least(&["coredns", "min_replicas"], s.coredns.min_replicas.into(), 1);
+            violations.extend(at_least(&["coredns", "min_nodes"], s.coredns.min_nodes.into(), 1));
+            violations
         },
     },
     Rule {
-        why: "replicas on that many nodes need at least as many replicas (`coredns.min_replicas`)",
-        broken: |s| {
+        help: "replicas on that many nodes need at least as many replicas (`coredns.min_replicas`)",
+        check: |s| {
             let (nodes, replicas) = (s.coredns.min_nodes, s.coredns.min_replicas);
             let problem = || (path(&["coredns", "min_nodes"]), format!("is {nodes}, wanted at most {replicas}"));
             if nodes > replicas { vec![problem()] } else { Vec::new() }
         },
     },
     Rule {
-        why: "these are seconds; `post_check = false` and `sweep_seconds = 0` switch off",
-        broken: |s| {
+        help: "these are seconds; `post_check = false` and `sweep_seconds = 0` switch off",
+        check: |s| {
             let times = [
                 ("post_check_timeout_seconds", s.monitor.post_check_timeout_seconds, 1),
                 ("look_seconds", s.monitor.look_seconds, 1),
                 ("sweep_seconds", s.monitor.sweep_seconds, 0),
             ];
-            let odd = times.into_iter().filter(|(_, value, least)| !(*least..=LONGEST_WAIT).contains(value));
-            odd.map(|(key, value, least)| {
-                (path(&["monitor", key]), format!("is {value}, wanted {least} to {LONGEST_WAIT}"))
-            })
-            .collect()
+            let invalid = times.into_iter().filter(|(_, value, min)| !(*min..=MAX_TIMEOUT).contains(value));
+            invalid
+                .map(|(key, value, min)| {
+                    (path(&["monitor", key]), format!("is {value}, wanted {min} to {MAX_TIMEOUT}"))
+                })
+                .collect()
         },
     },
     Rule {
-        why: "every attach and detach takes a moment; a limit of 0 would call each of them stuck",
-        broken: |s| {
-            let mut broken =
+        help: "every attach and detach takes a moment; a limit of 0 would call each of them stuck",
+        check: |s| {
+            let mut violations =
                 at_least(&["longhorn", "transition_stuck_seconds"], s.longhorn.transition_stuck_seconds, 1);
-            broken.extend(at_least(&["attachments", "stuck_seconds"], s.attachments.stuck_seconds, 1));
-            broken
+            violations.extend(at_least(&["attachments", "stuck_seconds"], s.attachments.stuck_seconds, 1));
+            violations
         },
     },
     Rule {
-        why: "k3s writes the heartbeat every 300 s at least: below that healthy members would look dead",
-        broken: |s| {
+        help: "k3s writes the heartbeat every 300 s at least: below that healthy members would look dead",
+        check: |s| {
             let seconds = s.control_plane.etcd_heartbeat_max_age_seconds;
-            at_least(&["control_plane", "etcd_heartbeat_max_age_seconds"], seconds, LEAST_HEARTBEAT_AGE)
+            at_least(&["control_plane", "etcd_heartbeat_max_age_seconds"], seconds, MIN_HEARTBEAT_AGE)
         },
     },
     Rule {
-        why: "etcd runs either on nodes of this cluster or outside of it: remove one of the two settings",
-        broken: |s| {
+        help: "etcd runs either on nodes of this cluster or outside of it: remove one of the two settings",
+        check: |s| {
             let both = s.control_plane.external_datastore && !s.control_plane.etcd_members.is_empty();
             let problem =
                 (path(&["control_plane", "external_datastore"]), "is true, but `etcd_members` names nodes".to_owned());
@@ -106,21 +107,22 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
-        why: "an API server is asked at its own address: `name = \"10.0.0.1:6443\"`",
-        broken: |s| {
-            let mut broken = at_least(&["control_plane", "api_server_port"], s.control_plane.api_server_port.into(), 1);
+        help: "an API server is asked at its own address: `name = \"10.0.0.1:6443\"`",
+        check: |s| {
+            let mut violations =
+                at_least(&["control_plane", "api_server_port"], s.control_plane.api_server_port.into(), 1);
             for (name, address) in &s.control_plane.api_servers {
                 if !is_address(address) {
                     let problem = format!("is `{address}`, wanted host:port without a scheme");
-                    broken.push((path(&["control_plane", "api_servers", name]), problem));
+                    violations.push((path(&["control_plane", "api_servers", name]), problem));
                 }
             }
-            broken
+            violations
         },
     },
     Rule {
-        why: "a namespace is up to 63 of a-z, 0-9 and `-`, and begins and ends with a letter or digit",
-        broken: |s| {
+        help: "a namespace is up to 63 of a-z, 0-9 and `-`, and begins and ends with a letter or digit",
+        check: |s| {
             [
                 (path(&["namespace"]), &s.namespace),
                 (path(&["coredns", "namespace"]), &s.coredns.namespace),
@@ -136,33 +138,33 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
-        why: "it is asked at start, handover, verify or settle; to switch a gate off say so under [gates]",
-        broken: |s| {
-            let mut broken = moments("gitops", &s.gitops.moments);
-            broken.extend(moments("alerts", &s.alerts.moments));
-            broken
+        help: "it is asked at start, handover, verify or settle; to switch a gate off say so under [gates]",
+        check: |s| {
+            let mut violations = moments("gitops", &s.gitops.moments);
+            violations.extend(moments("alerts", &s.alerts.moments));
+            violations
         },
     },
     Rule {
-        why: "a URL such as http://alertmanager.monitoring:9093, and no secret in it",
-        broken: |s| {
+        help: "a URL such as http://alertmanager.monitoring:9093, and no secret in it",
+        check: |s| {
             let urls = [("alertmanager", &s.alerts.alertmanager), ("prometheus", &s.alerts.prometheus)];
-            let problem = |(key, url): (&str, &String)| Some((path(&["alerts", key]), kured::odd_url(url)?));
+            let problem = |(key, url): (&str, &String)| Some((path(&["alerts", key]), kured::url_problem(url)?));
             urls.into_iter().filter_map(problem).collect()
         },
     },
     Rule {
-        why: "say whom to ask: `alertmanager` or `prometheus` under [alerts]",
-        broken: |s| {
+        help: "say whom to ask: `alertmanager` or `prometheus` under [alerts]",
+        check: |s| {
             let policy = s.gates.get(&GateId::Alerts).filter(|policy| **policy != Policy::Off);
-            let nobody = policy.filter(|_| s.alerts.asked().is_none());
+            let unconfigured = policy.filter(|_| s.alerts.endpoint().is_none());
             let problem = |policy: &Policy| (path(&["gates", "alerts"]), format!("is {policy}, and nobody is asked"));
-            nobody.map(problem).into_iter().collect()
+            unconfigured.map(problem).into_iter().collect()
         },
     },
     Rule {
-        why: "a scope's name is kebab-case, as in `--scope disk-swap`",
-        broken: |s| {
+        help: "a scope's name is kebab-case, as in `--scope disk-swap`",
+        check: |s| {
             s.scopes
                 .keys()
                 .filter(|name| !is_dns_label(name))
@@ -171,9 +173,9 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
-        why: "halt, hold, the limit of unavailable nodes and, for unattended runs, the window cannot be switched off; a \
+        help: "halt, hold, the limit of unavailable nodes and, for unattended runs, the window cannot be switched off; a \
               window of every day with `duration = \"24h\"` is always open",
-        broken: |s| {
+        check: |s| {
             [GateId::Control, GateId::Window, GateId::Exclusive]
                 .into_iter()
                 .filter_map(|gate| Some((gate, *s.gates.get(&gate)?)))
@@ -183,8 +185,8 @@ pub(super) const RULES: &[Rule] = &[
         },
     },
     Rule {
-        why: "a wait of 0 would end before it began, and one of more than a week is none that anybody waits for",
-        broken: |s| {
+        help: "a wait of 0 would end before it began, and one of more than a week is none that anybody waits for",
+        check: |s| {
             let run = &s.run;
             [
                 ("start_timeout_seconds", run.start_timeout_seconds),
@@ -195,122 +197,123 @@ pub(super) const RULES: &[Rule] = &[
                 ("settle_timeout_seconds", run.settle_timeout_seconds),
             ]
             .into_iter()
-            .filter(|(_, value)| !(1..=LONGEST_WAIT).contains(value))
-            .map(|(key, value)| (path(&["run", key]), format!("is {value}, wanted 1 to {LONGEST_WAIT}")))
+            .filter(|(_, value)| !(1..=MAX_TIMEOUT).contains(value))
+            .map(|(key, value)| (path(&["run", key]), format!("is {value}, wanted 1 to {MAX_TIMEOUT}")))
             .collect()
         },
     },
     Rule {
-        why: "without a green sweep nothing is proven",
-        broken: |s| {
-            let mut broken = at_least(&["run", "sweeps"], s.run.sweeps, 1);
-            broken.extend(at_least(&["run", "sweep_interval_seconds"], s.run.sweep_interval_seconds, 0));
-            broken.extend(at_least(&["run", "settle_for_seconds"], s.run.settle_for_seconds, 0));
-            broken
+        help: "without a green sweep nothing is proven",
+        check: |s| {
+            let mut violations = at_least(&["run", "sweeps"], s.run.sweeps, 1);
+            violations.extend(at_least(&["run", "sweep_interval_seconds"], s.run.sweep_interval_seconds, 0));
+            violations.extend(at_least(&["run", "settle_for_seconds"], s.run.settle_for_seconds, 0));
+            violations
         },
     },
     Rule {
-        why: "with 0 evictions at a time no node could ever be drained; more than 32 gain nothing and hold as many \
+        help: "with 0 evictions at a time no node could ever be drained; more than 32 gain nothing and hold as many \
               connections",
-        broken: |s| {
+        check: |s| {
             let parallel = i64::try_from(s.run.parallel_evictions).unwrap_or(i64::MAX);
-            let problem =
-                || (path(&["run", "parallel_evictions"]), format!("is {parallel}, wanted 1 to {MOST_PARALLEL}"));
-            if (1..=MOST_PARALLEL).contains(&parallel) { Vec::new() } else { vec![problem()] }
+            let problem = || {
+                (path(&["run", "parallel_evictions"]), format!("is {parallel}, wanted 1 to {MAX_PARALLEL_EVICTIONS}"))
+            };
+            if (1..=MAX_PARALLEL_EVICTIONS).contains(&parallel) { Vec::new() } else { vec![problem()] }
         },
     },
     Rule {
-        why: "an API server keeps an unused connection for 90 s; an old answer proves little",
-        broken: matrix::period,
+        help: "an API server keeps an unused connection for 90 s; an old answer proves little",
+        check: matrix::period,
     },
     Rule {
-        why: "each sweep of that probe waits for its period, and a new leader once more",
-        broken: matrix::deadlines,
+        help: "each sweep of that probe waits for its period, and a new leader once more",
+        check: matrix::deadlines,
     },
-    Rule { why: "a rule's name is kebab-case and its own: `maint plan` and reports name it", broken: drain::names },
+    Rule { help: "a rule's name is kebab-case and its own: `maint plan` and reports name it", check: drain::names },
     Rule {
-        why: "a rule says which pods it is for: `namespaces = [\"batch\"]`, `pods = \"app=web,tier!=db\"`, or both",
-        broken: drain::selections,
+        help: "a rule says which pods it is for: `namespaces = [\"batch\"]`, `pods = \"app=web,tier!=db\"`, or both",
+        check: drain::selections,
     },
-    Rule { why: "runbooks/operations/custom-gates.md of the project explains every key", broken: custom::gates },
-    Rule { why: "the canary runs maint's own image, and must be able both to pass and to fail", broken: canary::keys },
-    Rule { why: "a database is at least one pod in one namespace, known by its labels", broken: workloads::databases },
-    Rule { why: "without labels every pod would be taken for one", broken: workloads::identity_providers },
-    Rule { why: "a pod needs a second to end, and no drain waits for longer than a day", broken: drain::graces },
-    Rule { why: "what is not evicted has no order and no time to end", broken: drain::without_effect },
+    Rule { help: "runbooks/operations/custom-gates.md of the project explains every key", check: custom::gates },
+    Rule { help: "the canary runs maint's own image, and must be able both to pass and to fail", check: canary::keys },
+    Rule { help: "a database is at least one pod in one namespace, known by its labels", check: workloads::databases },
+    Rule { help: "without labels every pod would be taken for one", check: workloads::identity_providers },
+    Rule { help: "a pod needs a second to end, and no drain waits for longer than a day", check: drain::grace_periods },
+    Rule { help: "what is not evicted has no order and no time to end", check: drain::without_effect },
     Rule {
-        why: "kured drains what it reboots, with force; take the rule out, or let maint act by `[action.pod]`",
-        broken: drain::skip_with_kured,
-    },
-    Rule {
-        why: "a `go` must outlive the look that gave it, which takes up to 10 s",
-        broken: |s| at_least(&["run", "go_seconds"], s.run.go_seconds, 10),
+        help: "kured drains what it reboots, with force; take the rule out, or let maint act by `[action.pod]`",
+        check: drain::skip_with_kured,
     },
     Rule {
-        why: "an unattended run starts only where a window has that much room left; `maint halt` stops everything",
-        broken: |s| {
+        help: "a `go` must outlive the look that gave it, which takes up to 10 s",
+        check: |s| at_least(&["run", "go_seconds"], s.run.go_seconds, 10),
+    },
+    Rule {
+        help: "an unattended run starts only where a window has that much room left; `maint halt` stops everything",
+        check: |s| {
             let seconds = s.expected_duration_seconds;
-            if (LEAST_EXPECTED..=MOST_EXPECTED).contains(&seconds) {
+            if (MIN_EXPECTED_DURATION..=MAX_EXPECTED_DURATION).contains(&seconds) {
                 return Vec::new();
             }
-            let problem = format!("is {seconds}, wanted {LEAST_EXPECTED} to {MOST_EXPECTED}");
+            let problem = format!("is {seconds}, wanted {MIN_EXPECTED_DURATION} to {MAX_EXPECTED_DURATION}");
             vec![(path(&["expected_duration_seconds"]), problem)]
         },
     },
     Rule {
-        why: "with 0 no unattended run could ever start; that is `mode = \"observe\"`",
-        broken: |s| at_least(&["max_nodes_per_window"], s.max_nodes_per_window.into(), 1),
+        help: "with 0 no unattended run could ever start; that is `mode = \"observe\"`",
+        check: |s| at_least(&["max_nodes_per_window"], s.max_nodes_per_window.into(), 1),
     },
     Rule {
-        why: "a window's name is kebab-case and its own: openings and reports are called after it",
-        broken: windows::names,
+        help: "a window's name is kebab-case and its own: openings and reports are called after it",
+        check: windows::names,
     },
-    Rule { why: "a window opens on at least one day, such as `days = [\"fri\", \"sat\"]`", broken: windows::days },
+    Rule { help: "a window opens on at least one day, such as `days = [\"fri\", \"sat\"]`", check: windows::days },
     Rule {
-        why: "a window closes after a time that passes (`duration = \"6h\"`) or by the clock (`end = \"04:00\"`)",
-        broken: windows::ends,
-    },
-    Rule {
-        why: "a window is open for a minute at least and a week at most; after that the same day comes again",
-        broken: windows::lengths,
+        help: "a window closes after a time that passes (`duration = \"6h\"`) or by the clock (`end = \"04:00\"`)",
+        check: windows::ends,
     },
     Rule {
-        why: "no run would ever start in it: give the window more room, or lower `expected_duration_seconds`",
-        broken: windows::room,
+        help: "a window is open for a minute at least and a week at most; after that the same day comes again",
+        check: windows::durations,
     },
     Rule {
-        why: "the pod needs an image, and only you can say whom you trust with your nodes",
-        broken: |s| {
+        help: "no run would ever start in it: give the window more room, or lower `expected_duration_seconds`",
+        check: windows::total_duration,
+    },
+    Rule {
+        help: "the pod needs an image, and only you can say whom you trust with your nodes",
+        check: |s| {
             let missing = s.action.pod.enabled && s.action.pod.image.is_empty();
             let problem = || (path(&["action", "pod", "image"]), "is empty while action `pod` is enabled".to_owned());
             if missing { vec![problem()] } else { Vec::new() }
         },
     },
     Rule {
-        why: "only the host of kured's --prometheus-url is compared, whatever its scheme, port and path: `maint.example.org`",
-        broken: kured::hosts,
+        help: "only the host of kured's --prometheus-url is compared, whatever its scheme, port and path: `maint.example.org`",
+        check: kured::hosts,
     },
     Rule {
-        why: "a Prometheus is `http://host:port` or https, perhaps with a path; secrets do not belong into this file",
-        broken: kured::prometheus,
+        help: "a Prometheus is `http://host:port` or https, perhaps with a path; secrets do not belong into this file",
+        check: kured::prometheus,
     },
     Rule {
-        why: "each receiver has a name of its own, and its URL in one file or environment variable",
-        broken: |s| match s.notify.check() {
+        help: "each receiver has a name of its own, and its URL in one file or environment variable",
+        check: |s| match s.notify.check() {
             Ok(()) => Vec::new(),
             Err(error) => vec![(path(&["notify"]), error.to_string())],
         },
     },
     Rule {
-        why: "the leader must stop before another replica may start, and try several times before that",
-        broken: |s| {
+        help: "the leader must stop before another replica may start, and try several times before that",
+        check: |s| {
             let election = &s.election;
-            let mut broken = at_least(&["election", "retry_seconds"], election.retry_seconds.into(), 1);
+            let mut violations = at_least(&["election", "retry_seconds"], election.retry_seconds.into(), 1);
             let (deadline, retry) = (election.renew_deadline_seconds, election.retry_seconds);
-            broken.extend(at_least(&["election", "renew_deadline_seconds"], deadline.into(), i64::from(retry) * 2));
+            violations.extend(at_least(&["election", "renew_deadline_seconds"], deadline.into(), i64::from(retry) * 2));
             let lease = election.lease_seconds;
-            broken.extend(at_least(&["election", "lease_seconds"], lease.into(), i64::from(deadline) + 1));
-            broken
+            violations.extend(at_least(&["election", "lease_seconds"], lease.into(), i64::from(deadline) + 1));
+            violations
         },
     },
 ];
@@ -320,19 +323,20 @@ fn path(parts: &[&str]) -> Vec<String> {
 }
 
 /// Moments at which a gate whose moments are configured is never asked, or none at all.
-fn moments(section: &str, moments: &[Moment]) -> Broken {
+fn moments(section: &str, moments: &[Moment]) -> Violations {
     if moments.is_empty() {
         return vec![(path(&[section, "moments"]), "is empty, so it would never be asked".to_owned())];
     }
-    let odd = moments.iter().enumerate().filter(|(_, moment)| **moment == Moment::Cordoned);
-    odd.map(|(index, moment)| {
-        (path(&[section, "moments", &index.to_string()]), format!("is {moment}, at which it is not asked"))
-    })
-    .collect()
+    let invalid = moments.iter().enumerate().filter(|(_, moment)| **moment == Moment::Cordoned);
+    invalid
+        .map(|(index, moment)| {
+            (path(&[section, "moments", &index.to_string()]), format!("is {moment}, at which it is not asked"))
+        })
+        .collect()
 }
 
-fn at_least(parts: &[&str], value: i64, least: i64) -> Broken {
-    if value < least { vec![(path(parts), format!("is {value}, wanted at least {least}"))] } else { Vec::new() }
+fn at_least(parts: &[&str], value: i64, min: i64) -> Violations {
+    if value < min { vec![(path(parts), format!("is {value}, wanted at least {min}"))] } else { Vec::new() }
 }
 
 fn is_dns_label(name: &str) -> bool {
@@ -355,14 +359,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_defaults_break_no_rule() {
+    fn defaults_are_valid() {
         for rule in RULES {
-            assert_eq!((rule.broken)(&Settings::default()), Broken::new(), "{}", rule.why);
+            assert_eq!((rule.check)(&Settings::default()), Violations::new(), "{}", rule.help);
         }
     }
 
     #[test]
-    fn every_rule_at_its_boundary() {
+    fn rules_are_checked_at_their_boundaries() {
         let rows: &[(&str, Option<&str>)] = &[
             ("limits.max_unavailable = 1", None),
             ("limits.max_unavailable = 0", Some("`limits.max_unavailable` is 0, wanted at least 1")),
@@ -441,9 +445,9 @@ mod tests {
             ("scopes.disk-swap = { strategy = \"drain\", reboots = false }", None),
             ("scopes.Disk = { strategy = \"drain\", reboots = false }", Some("`scopes.Disk` is no kebab-case name")),
         ];
-        for (text, wanted) in rows {
+        for (text, expected) in rows {
             let got = Settings::parse(text, "f").map_err(|errors| errors.errors[0].message.clone());
-            assert_eq!(got.as_ref().err().map(String::as_str), *wanted, "{text}");
+            assert_eq!(got.as_ref().err().map(String::as_str), *expected, "{text}");
         }
     }
 }

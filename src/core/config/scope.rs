@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_unknown_scope_names_the_known_ones() {
+    fn unknown_scope_suggests_the_closest_match() {
         let error = Scope::find(&Settings::default(), "rebot").expect_err("unknown");
         assert_eq!(error.nearest.as_deref(), Some("reboot"));
     }

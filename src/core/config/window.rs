@@ -71,7 +71,7 @@ pub struct Window {
     pub start: TimeOfDay,
     /// How long it stays open, as time that passes; exactly one of `duration` and `end` is set.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    pub duration: Option<Length>,
+    pub duration: Option<WindowDuration>,
     /// When it closes, by the clock of its zone: on the next day where that is before `start`.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub end: Option<TimeOfDay>,
@@ -81,17 +81,17 @@ pub struct Window {
 
 impl Window {
     /// A window may be open for a week: after that the same day comes again.
-    pub const LONGEST: Length = Length::from_minutes(7 * 24 * 60);
+    pub const MAX_DURATION: WindowDuration = WindowDuration::from_minutes(7 * 24 * 60);
 
     /// How long it is open on a day without a change of the clocks; none where neither length nor end is set.
     #[must_use]
-    pub fn usual_length(&self) -> Option<Length> {
+    pub fn nominal_duration(&self) -> Option<WindowDuration> {
         match (self.duration, self.end) {
-            (Some(length), _) => Some(length),
+            (Some(duration), _) => Some(duration),
             (None, Some(end)) => {
                 let minutes = |time: TimeOfDay| i64::from(time.0.hour()) * 60 + i64::from(time.0.minute());
                 let day = 24 * 60;
-                Some(Length::from_minutes((minutes(end) - minutes(self.start)).rem_euclid(day)))
+                Some(WindowDuration::from_minutes((minutes(end) - minutes(self.start)).rem_euclid(day)))
             }
             (None, None) => None,
         }
@@ -106,10 +106,10 @@ impl FromStr for TimeOfDay {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let odd = || format!("`{text}` is no time of the day, wanted HH:MM from 00:00 to 23:59");
+        let invalid = || format!("`{text}` is no time of the day, wanted HH:MM from 00:00 to 23:59");
         // jiff reads more than a person would take for a time of the day, such as a whole date.
         let plain = text.len() == 5 && text.bytes().all(|byte| byte.is_ascii_digit() || byte == b':');
-        text.parse().ok().filter(|_| plain).map(Self).ok_or_else(odd)
+        text.parse().ok().filter(|_| plain).map(Self).ok_or_else(invalid)
     }
 }
 
@@ -121,9 +121,9 @@ impl fmt::Display for TimeOfDay {
 
 /// A length of time in whole minutes: `6h`, `1h30m`, `2d`. Days have 24 hours.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub struct Length(pub SignedDuration);
+pub struct WindowDuration(pub SignedDuration);
 
-impl Length {
+impl WindowDuration {
     /// Of so many minutes.
     #[must_use]
     pub const fn from_minutes(minutes: i64) -> Self {
@@ -131,19 +131,19 @@ impl Length {
     }
 }
 
-impl FromStr for Length {
+impl FromStr for WindowDuration {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        let odd = || format!("`{text}` is no length in whole minutes, wanted such as 6h, 1h30m or 2d");
-        let span: Span = text.parse().map_err(|_| odd())?;
-        let length = span.to_duration(SpanRelativeTo::days_are_24_hours()).map_err(|_| odd())?;
-        let whole = length.as_secs() % 60 == 0 && length.subsec_nanos() == 0;
-        if whole { Ok(Self(length)) } else { Err(odd()) }
+        let invalid = || format!("`{text}` is no length in whole minutes, wanted such as 6h, 1h30m or 2d");
+        let span: Span = text.parse().map_err(|_| invalid())?;
+        let duration = span.to_duration(SpanRelativeTo::days_are_24_hours()).map_err(|_| invalid())?;
+        let is_exact = duration.as_secs() % 60 == 0 && duration.subsec_nanos() == 0;
+        if is_exact { Ok(Self(duration)) } else { Err(invalid()) }
     }
 }
 
-impl fmt::Display for Length {
+impl fmt::Display for WindowDuration {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let minutes = self.0.as_mins();
         match (minutes / 60, minutes % 60) {
@@ -211,14 +211,14 @@ macro_rules! as_text {
         }
     )* };
 }
-as_text!(TimeOfDay, Length, Zone);
+as_text!(TimeOfDay, WindowDuration, Zone);
 
 #[cfg(test)]
 mod tests {
     use super::*;
 
     #[test]
-    fn times_lengths_and_zones_are_written_as_they_are_read() {
+    fn times_durations_and_zones_round_trip() {
         fn shown<T: FromStr<Err = String> + fmt::Display>(text: &str) -> Result<String, String> {
             text.parse::<T>().map(|value| value.to_string())
         }
@@ -229,13 +229,13 @@ mod tests {
             ("no seconds", shown::<TimeOfDay>("22:30:15"), Err("`22:30:15` is no time of the day")),
             ("not short", shown::<TimeOfDay>("7:00"), Err("`7:00` is no time of the day")),
             ("no dots", shown::<TimeOfDay>("22.30"), Err("`22.30` is no time of the day")),
-            ("hours", shown::<Length>("6h"), Ok("6h")),
-            ("hours and minutes", shown::<Length>("1h 30m"), Ok("1h30m")),
-            ("minutes", shown::<Length>("45m"), Ok("45m")),
-            ("days", shown::<Length>("2d"), Ok("48h")),
-            ("no seconds", shown::<Length>("90s"), Err("`90s` is no length in whole minutes")),
-            ("no months", shown::<Length>("1mo"), Err("`1mo` is no length")),
-            ("no bare number", shown::<Length>("6"), Err("`6` is no length")),
+            ("hours", shown::<WindowDuration>("6h"), Ok("6h")),
+            ("hours and minutes", shown::<WindowDuration>("1h 30m"), Ok("1h30m")),
+            ("minutes", shown::<WindowDuration>("45m"), Ok("45m")),
+            ("days", shown::<WindowDuration>("2d"), Ok("48h")),
+            ("no seconds", shown::<WindowDuration>("90s"), Err("`90s` is no length in whole minutes")),
+            ("no months", shown::<WindowDuration>("1mo"), Err("`1mo` is no length")),
+            ("no bare number", shown::<WindowDuration>("6"), Err("`6` is no length")),
             ("a zone", shown::<Zone>("Europe/Berlin"), Ok("Europe/Berlin")),
             ("in small letters", shown::<Zone>("europe/berlin"), Ok("Europe/Berlin")),
             ("UTC", shown::<Zone>("UTC"), Ok("UTC")),
@@ -247,10 +247,10 @@ mod tests {
             ("no abbreviation", shown::<Zone>("CEST-7"), Err("unknown time zone `CEST-7`")),
             ("jiff's own word for none", shown::<Zone>("Etc/Unknown"), Err("unknown time zone `Etc/Unknown`")),
         ];
-        for (name, got, wanted) in rows {
-            match wanted {
-                Ok(wanted) => assert_eq!(got.as_deref(), Ok(wanted), "{name}"),
-                Err(wanted) => assert!(got.as_ref().is_err_and(|got| got.starts_with(wanted)), "{name}: {got:?}"),
+        for (name, got, expected) in rows {
+            match expected {
+                Ok(expected) => assert_eq!(got.as_deref(), Ok(expected), "{name}"),
+                Err(expected) => assert!(got.as_ref().is_err_and(|got| got.starts_with(expected)), "{name}: {got:?}"),
             }
         }
     }

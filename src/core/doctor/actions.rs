@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use super::{Answer, Family, FamilyId, Input, read};
+use super::{CheckResult, Family, FamilyId, Input, read};
 use crate::api::{Reason, SourceId, Status};
 use crate::config::Settings;
 use crate::facts::{DaemonSet, Facts};
-use crate::kured::{NoSentinel, kured_container, sentinel_of};
+use crate::kured::{SentinelError, kured_container, sentinel_of};
 use crate::plan::Preflight;
 
 /// The row of this family.
@@ -30,7 +30,7 @@ pub enum DryRun {
     Failed(String),
 }
 
-fn sentinels(facts: &Facts) -> impl Iterator<Item = (&DaemonSet, Result<String, NoSentinel>)> {
+fn sentinels(facts: &Facts) -> impl Iterator<Item = (&DaemonSet, Result<String, SentinelError>)> {
     facts.daemon_sets.good().filter_map(|set| Some((set, sentinel_of(kured_container(set)?))))
 }
 
@@ -42,43 +42,48 @@ pub fn configured_pods(facts: &Facts, settings: &Settings) -> BTreeSet<Preflight
     paths.map(Preflight::Sentinel).chain(settings.action.pod.enabled.then_some(Preflight::ActionPod)).collect()
 }
 
-fn check(input: &Input<'_>) -> Vec<Answer> {
-    let mut answers = Vec::new();
-    read(SourceId::DaemonSets, &input.facts.daemon_sets, &mut answers);
-    answers.extend(configured_pods(input.facts, input.settings).iter().map(|pod| of_pod(input, pod)));
+fn check(input: &Input<'_>) -> Vec<CheckResult> {
+    let mut results = Vec::new();
+    read(SourceId::DaemonSets, &input.facts.daemon_sets, &mut results);
+    results.extend(configured_pods(input.facts, input.settings).iter().map(|pod| check_pod(input, pod)));
     let status = if input.settings.kured.sentinel.image.is_empty() { Status::Warn } else { Status::Block };
     for (set, sentinel) in sentinels(input.facts) {
         // Family `kured-settings` reports a sentinel command and unreadable flags.
-        if let Err(why @ NoSentinel::NotMounted(_)) = sentinel {
+        if let Err(why @ SentinelError::NotMounted(_)) = sentinel {
             let message = format!("{why} (DaemonSet {})", set.metadata.full_name());
-            answers.push(Answer::new(status, Some(Reason::KuredSettingRisky), message));
+            results.push(CheckResult::new(status, Some(Reason::KuredSettingRisky), message));
         }
     }
-    if answers.is_empty() {
-        answers.push(Answer::not_applicable("this configuration uses no pod: see [kured.sentinel] and [action.pod]"));
+    if results.is_empty() {
+        results
+            .push(CheckResult::not_applicable("this configuration uses no pod: see [kured.sentinel] and [action.pod]"));
     }
-    answers
+    results
 }
 
-fn of_pod(input: &Input<'_>, pod: &Preflight) -> Answer {
+fn check_pod(input: &Input<'_>, pod: &Preflight) -> CheckResult {
     let namespace = pod.namespace(input.settings);
     let name = match pod {
         Preflight::ActionPod => "the action pod".to_owned(),
         Preflight::Sentinel(path) => format!("the pod for kured's sentinel {path}"),
     };
     match input.dry_runs.iter().find(|(tried, _)| tried == pod).map(|(_, result)| result) {
-        None => Answer::not_applicable(format!("{name} can only be checked in a live cluster")),
-        Some(DryRun::Accepted) => {
-            Answer::pass(format!("namespace {namespace} admits {name}; each run checks its image before the cordon"))
+        None => CheckResult::not_applicable(format!("{name} can only be checked in a live cluster")),
+        Some(DryRun::Accepted) => CheckResult::pass(format!(
+            "namespace {namespace} admits {name}; each run checks its image before the cordon"
+        )),
+        Some(DryRun::Rejected(why)) => {
+            CheckResult::new(Status::Block, None, format!("maint cannot create {name}: {why}"))
+                .help(format!("apply deploy/actions, and exempt namespace {namespace} from admission policies"))
         }
-        Some(DryRun::Rejected(why)) => Answer::new(Status::Block, None, format!("maint cannot create {name}: {why}"))
-            .help(format!("apply deploy/actions, and exempt namespace {namespace} from admission policies")),
         Some(DryRun::NotPermitted) => {
-            Answer::new(Status::Warn, None, format!("{name} was not checked: you lack the permissions"))
+            CheckResult::new(Status::Warn, None, format!("{name} was not checked: you lack the permissions"))
                 .help(format!("kubectl -n {} exec deploy/maint -- /maint doctor", input.settings.namespace))
         }
-        Some(DryRun::Failed(why)) => {
-            Answer::new(Status::Unknown, Some(Reason::ObservationFailed), format!("{name} could not be checked: {why}"))
-        }
+        Some(DryRun::Failed(why)) => CheckResult::new(
+            Status::Unknown,
+            Some(Reason::ObservationFailed),
+            format!("{name} could not be checked: {why}"),
+        ),
     }
 }

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::{Answer, Family, FamilyId, Input, View, named};
+use super::{CheckResult, Family, FamilyId, Input, KuredObjects, list_names};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::{KuredPod, Node};
 use crate::kured::{Installation, container_of, installations, pods_of};
@@ -19,30 +19,30 @@ pub(super) const FAMILY: Family = Family {
 pub(super) const NOT_INSTALLED: &str =
     "kured is not installed: nodes are rebooted by action pod or by a person, and no wish comes by itself";
 
-fn check(input: &Input<'_>) -> Vec<Answer> {
-    let mut answers = Vec::new();
-    let View { daemon_sets, pods, nodes } = View::of(input, &mut answers);
-    let Some(daemon_sets) = daemon_sets else { return answers };
+fn check(input: &Input<'_>) -> Vec<CheckResult> {
+    let mut results = Vec::new();
+    let KuredObjects { daemon_sets, pods, nodes } = KuredObjects::of(input, &mut results);
+    let Some(daemon_sets) = daemon_sets else { return results };
     let installations = installations(&daemon_sets);
     if installations.is_empty() {
-        if answers.is_empty() {
-            answers.push(Answer::not_applicable(NOT_INSTALLED));
+        if results.is_empty() {
+            results.push(CheckResult::not_applicable(NOT_INSTALLED));
         }
-        return answers;
+        return results;
     }
     for installation in &installations {
-        runs(installation, pods.as_deref(), &mut answers);
+        check_rollout(installation, pods.as_deref(), &mut results);
     }
     if let Some(pods) = &pods {
-        ready(pods, &mut answers);
+        check_readiness(pods, &mut results);
         if let Some(nodes) = &nodes {
-            covered(pods, nodes, &mut answers);
+            check_coverage(pods, nodes, &mut results);
         }
     }
-    answers
+    results
 }
 
-fn runs(installation: &Installation<'_>, pods: Option<&[&KuredPod]>, answers: &mut Vec<Answer>) {
+fn check_rollout(installation: &Installation<'_>, pods: Option<&[&KuredPod]>, results: &mut Vec<CheckResult>) {
     let (daemon_set, object) = (installation.daemon_set, installation.object());
     let version = match &installation.template.version {
         Ok(version) => version.to_string(),
@@ -54,20 +54,24 @@ fn runs(installation: &Installation<'_>, pods: Option<&[&KuredPod]>, answers: &m
     revisions.sort_unstable();
     revisions.dedup();
     if daemon_set.is_rolled_out() && revisions.len() <= 1 {
-        answers.push(Answer::pass(format!(
+        results.push(CheckResult::pass(format!(
             "{object} runs kured {version} on {desired} {}",
             if desired == 1 { "node" } else { "nodes" }
         )));
         return;
     }
-    let seen = format!("{updated} of {desired} pods updated, {} revisions", revisions.len());
-    answers.push(
-        Answer::new(Status::Block, Some(Reason::KuredRollingOut), format!("{object} is being rolled out: {seen}"))
-            .with(Evidence::new(&object, "status", &seen, "all pods updated, one revision"))
-            .help(format!(
-                "kubectl -n {} rollout status daemonset {}",
-                daemon_set.metadata.namespace, daemon_set.metadata.name
-            )),
+    let progress = format!("{updated} of {desired} pods updated, {} revisions", revisions.len());
+    results.push(
+        CheckResult::new(
+            Status::Block,
+            Some(Reason::KuredRollingOut),
+            format!("{object} is being rolled out: {progress}"),
+        )
+        .with(Evidence::new(&object, "status", &progress, "all pods updated, one revision"))
+        .help(format!(
+            "kubectl -n {} rollout status daemonset {}",
+            daemon_set.metadata.namespace, daemon_set.metadata.name
+        )),
     );
 }
 
@@ -76,20 +80,20 @@ fn running<'a>(pods: &'a [&'a KuredPod]) -> impl Iterator<Item = &'a KuredPod> {
     pods.iter().copied().filter(|pod| !pod.is_finished() && container_of(&pod.containers).is_some())
 }
 
-fn ready(pods: &[&KuredPod], answers: &mut Vec<Answer>) {
+fn check_readiness(pods: &[&KuredPod], results: &mut Vec<CheckResult>) {
     for pod in running(pods).filter(|pod| !pod.is_ready()) {
         let object = format!("Pod {}", pod.metadata.full_name());
         let node = pod.node_name.as_deref().unwrap_or("no node");
         let message = format!("{object} on {node} is not Ready: kured will not come there");
-        answers.push(
-            Answer::new(Status::Block, Some(Reason::KuredPodNotReady), message)
+        results.push(
+            CheckResult::new(Status::Block, Some(Reason::KuredPodNotReady), message)
                 .with(Evidence::new(&object, "status.conditions[Ready]", "not True", "True"))
                 .help(format!("kubectl -n {} logs {}", pod.metadata.namespace, pod.metadata.name)),
         );
     }
 }
 
-fn covered(pods: &[&KuredPod], nodes: &[&Node], answers: &mut Vec<Answer>) {
+fn check_coverage(pods: &[&KuredPod], nodes: &[&Node], results: &mut Vec<CheckResult>) {
     let mut on: BTreeMap<&str, Vec<&str>> = nodes.iter().map(|node| (node.metadata.name.as_str(), vec![])).collect();
     for pod in running(pods).filter(|pod| pod.metadata.deletion_timestamp.is_none()) {
         if let Some(node) = &pod.node_name {
@@ -100,18 +104,18 @@ fn covered(pods: &[&KuredPod], nodes: &[&Node], answers: &mut Vec<Answer>) {
     if !without.is_empty() {
         let message = format!(
             "no kured runs on {}: a reboot of these is a person's or action pod's",
-            named(without.iter().copied())
+            list_names(without.iter().copied())
         );
-        answers.push(
-            Answer::new(Status::Warn, Some(Reason::KuredPodNotReady), message)
+        results.push(
+            CheckResult::new(Status::Warn, Some(Reason::KuredPodNotReady), message)
                 .with(Evidence::new("Nodes", "pods of kured", without.join(", "), "one on each node"))
                 .help("if kured should run there: look at tolerations and nodeSelector (chart: tolerations, nodeSelector)"),
         );
     }
     for (node, pods) in on.iter().filter(|(_, pods)| pods.len() > 1) {
         let message = format!("{} kureds run on {node}: {}", pods.len(), pods.join(", "));
-        answers.push(
-            Answer::new(Status::Block, Some(Reason::KuredTwiceOnNode), message)
+        results.push(
+            CheckResult::new(Status::Block, Some(Reason::KuredTwiceOnNode), message)
                 .with(Evidence::new(format!("Node {node}"), "pods of kured", pods.join(", "), "one"))
                 .help("delete the one too many, or give the DaemonSets disjoint nodeSelectors"),
         );

@@ -2,11 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::{Answer, Family, FamilyId, Input, View, records};
+use super::{CheckResult, Family, FamilyId, Input, KuredObjects, maintenances};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance};
 use crate::kured::lock::{Lock, MANUAL};
-use crate::kured::{Flag, Holder, Place, Places, installations, kured_container, look, places_of};
+use crate::kured::{
+    Flag, Holder, LockLocation, LockLocations, find_locks_in, inspect_lock, installations, kured_container,
+};
 
 /// The row of this family.
 pub(super) const FAMILY: Family = Family {
@@ -16,64 +18,64 @@ pub(super) const FAMILY: Family = Family {
     check,
 };
 
-fn check(input: &Input<'_>) -> Vec<Answer> {
-    let mut answers = Vec::new();
-    let View { daemon_sets, nodes, .. } = View::of(input, &mut answers);
-    let (Some(daemon_sets), Some(nodes)) = (daemon_sets, nodes) else { return answers };
-    let places = match places_of(&daemon_sets) {
-        Places::NotInstalled => {
-            if answers.is_empty() {
-                answers.push(Answer::not_applicable("kured is not installed, and left no lock behind"));
+fn check(input: &Input<'_>) -> Vec<CheckResult> {
+    let mut results = Vec::new();
+    let KuredObjects { daemon_sets, nodes, .. } = KuredObjects::of(input, &mut results);
+    let (Some(daemon_sets), Some(nodes)) = (daemon_sets, nodes) else { return results };
+    let places = match find_locks_in(&daemon_sets) {
+        LockLocations::NotInstalled => {
+            if results.is_empty() {
+                results.push(CheckResult::not_applicable("kured is not installed, and left no lock behind"));
             }
-            return answers;
+            return results;
         }
-        Places::Unreadable(why) => {
-            answers.push(nowhere(&daemon_sets, &why));
-            return answers;
+        LockLocations::Unreadable(why) => {
+            results.push(unknown_location(&daemon_sets, &why));
+            return results;
         }
-        Places::Found(places) => places,
+        LockLocations::Found(places) => places,
     };
-    shared(&daemon_sets, &places, &mut answers);
-    let records = records(input, &mut answers);
+    check_shared_lock(&daemon_sets, &places, &mut results);
+    let records = maintenances(input, &mut results);
     let names: BTreeSet<&str> = nodes.iter().map(|node| node.metadata.name.as_str()).collect();
     for place in &places {
         // Where there are several, a command must say which.
-        let which = match places.as_slice() {
+        let lock_flag = match places.as_slice() {
             [_] => String::new(),
             _ => format!(" --daemon-set {}/{}", place.namespace, place.name),
         };
-        one(input, (place, &which), &names, &records, &mut answers);
+        check_lock(input, (place, &lock_flag), &names, &records, &mut results);
     }
-    answers
+    results
 }
 
 /// Where a lock has no place that is known: a flag that cannot be read, or kureds that disagree.
-fn nowhere(daemon_sets: &[&DaemonSet], why: &str) -> Answer {
+fn unknown_location(daemon_sets: &[&DaemonSet], why: &str) -> CheckResult {
     let hidden = installations(daemon_sets).iter().any(|one| {
         let texts = [Flag::DsNamespace, Flag::DsName, Flag::LockAnnotation];
         texts.into_iter().any(|flag| one.template.text(flag).is_err()) || one.template.int(Flag::Concurrency).is_err()
     });
     let status = if hidden { Status::Unknown } else { Status::Block };
     let message = format!("where kured's lock is, and for how many nodes, is not known: {why}");
-    Answer::new(status, Some(Reason::KuredSettingUnreadable), message)
+    CheckResult::new(status, Some(Reason::KuredSettingUnreadable), message)
         .with(Evidence::new("kured's DaemonSets", "their lock", "not known", "one place, one --concurrency"))
         .help(format!(
             "{}, {} and {} must agree for all kureds that share a lock, and stand in their pods",
-            Flag::DsNamespace.told(),
-            Flag::DsName.told(),
-            Flag::Concurrency.told()
+            Flag::DsNamespace.describe(),
+            Flag::DsName.describe(),
+            Flag::Concurrency.describe()
         ))
 }
 
 /// Several kureds: on one lock they take turns, on several they do not know of each other.
-fn shared(daemon_sets: &[&DaemonSet], places: &[Place], answers: &mut Vec<Answer>) {
+fn check_shared_lock(daemon_sets: &[&DaemonSet], places: &[LockLocation], results: &mut Vec<CheckResult>) {
     let kureds = installations(daemon_sets).len();
     if kureds < 2 {
         return;
     }
-    let objects: Vec<String> = places.iter().map(Place::object).collect();
+    let objects: Vec<String> = places.iter().map(LockLocation::object).collect();
     if let [only] = objects.as_slice() {
-        answers.push(Answer::pass(format!("{kureds} kureds share the lock on {only}")));
+        results.push(CheckResult::pass(format!("{kureds} kureds share the lock on {only}")));
         return;
     }
     let message = format!(
@@ -81,27 +83,28 @@ fn shared(daemon_sets: &[&DaemonSet], places: &[Place], answers: &mut Vec<Answer
         objects.len(),
         objects.join(", ")
     );
-    answers.push(
-        Answer::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
+    results.push(
+        CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
             .with(Evidence::new("kured's DaemonSets", "locks", objects.join(", "), "one"))
-            .help(format!("set the same {} and {} for all", Flag::DsNamespace.told(), Flag::DsName.told())),
+            .help(format!("set the same {} and {} for all", Flag::DsNamespace.describe(), Flag::DsName.describe())),
     );
 }
 
-fn one(
+fn check_lock(
     input: &Input<'_>,
-    (place, which): (&Place, &str),
+    (place, lock_flag): (&LockLocation, &str),
     nodes: &BTreeSet<&str>,
     records: &[&Maintenance],
-    answers: &mut Vec<Answer>,
+    results: &mut Vec<CheckResult>,
 ) {
     let field = format!("metadata.annotations[{}]", place.key);
     let text = place.text.clone().unwrap_or_default();
-    let free =
-        format!("maint lock release --garbage --yes{which}   after `kubectl get nodes` shows that none is rebooting");
+    let free = format!(
+        "maint lock release --garbage --yes{lock_flag}   after `kubectl get nodes` shows that none is rebooting"
+    );
     if let Some(Err(error)) = place.text.as_deref().map(Lock::parse) {
-        answers.push(
-            Answer::new(
+        results.push(
+            CheckResult::new(
                 Status::Block,
                 Some(Reason::KuredLockUnreadable),
                 format!("the lock on {} {error}: no kured takes it, and none reboots", place.object()),
@@ -116,9 +119,9 @@ fn one(
         );
         return;
     }
-    if !place.format_fits() {
-        answers.push(
-            Answer::new(
+    if !place.format_matches() {
+        results.push(
+            CheckResult::new(
                 Status::Block,
                 Some(Reason::KuredLockFormat),
                 format!("the lock on {} has not the format of --concurrency {}", place.object(), place.concurrency),
@@ -133,28 +136,28 @@ fn one(
         );
         return;
     }
-    let seen = look(place, nodes, records, input.now);
-    if seen.holders.is_empty() {
-        answers.push(Answer::pass(format!(
+    let observed = inspect_lock(place, nodes, records, input.now);
+    if observed.holders.is_empty() {
+        results.push(CheckResult::pass(format!(
             "the lock on {} is free, for {} at a time",
             place.object(),
             place.concurrency
         )));
     }
-    answers.extend(seen.holders.iter().map(|holder| of_holder(place, which, &field, holder)));
-    left_behind(input, place, answers);
+    results.extend(observed.holders.iter().map(|holder| check_holder(place, lock_flag, &field, holder)));
+    check_orphaned_lock(input, place, results);
 }
 
-fn of_holder(place: &Place, which: &str, field: &str, holder: &Holder) -> Answer {
+fn check_holder(place: &LockLocation, lock_flag: &str, field: &str, holder: &Holder) -> CheckResult {
     let object = place.object();
-    let free = format!("maint lock release --holder {} --yes{which}", holder.name);
+    let free = format!("maint lock release --holder {} --yes{lock_flag}", holder.name);
     let since = holder.created.map_or_else(String::new, |created| format!(", since {created}"));
     let evidence = Evidence::new(&object, field, &holder.name, "free");
     let name = &holder.name;
     let (status, reason, message, help) = if let Some(record) = &holder.record {
         let message = format!("the run {record} of maint holds the lock on {object}{since}");
         (Status::Pass, None, message, None)
-    } else if holder.ours {
+    } else if holder.is_maint {
         let message = format!("a run of maint that is gone holds the lock on {object} ({name}){since}");
         (Status::Block, Some(Reason::KuredLockHeldByMaint), message, Some(free))
     } else if name == MANUAL {
@@ -162,7 +165,12 @@ fn of_holder(place: &Place, which: &str, field: &str, holder: &Holder) -> Answer
         (Status::Block, Some(Reason::KuredLockHeld), message, Some(free))
     } else if !holder.node_exists {
         let message = format!("the lock on {object} names {name}, and there is no such node: a ghost{since}");
-        (Status::Warn, Some(Reason::KuredLockHeld), message, Some(format!("maint lock release --holder {name}{which}")))
+        (
+            Status::Warn,
+            Some(Reason::KuredLockHeld),
+            message,
+            Some(format!("maint lock release --holder {name}{lock_flag}")),
+        )
     } else if holder.expired {
         let message = format!(
             "the lock of {name} on {object} has expired{since}: kured there never gives it back, and others take it"
@@ -173,19 +181,19 @@ fn of_holder(place: &Place, which: &str, field: &str, holder: &Holder) -> Answer
             format!("node {name} holds the lock on {object}{since}: its kured drains, reboots or has just come back");
         (Status::Warn, Some(Reason::KuredLockHeld), message, Some("maint lock show".to_owned()))
     };
-    let answer = Answer::new(status, reason, message).with(evidence);
+    let result = CheckResult::new(status, reason, message).with(evidence);
     match help {
-        Some(help) => answer.help(help),
-        None => answer,
+        Some(help) => result.help(help),
+        None => result,
     }
 }
 
-fn left_behind(input: &Input<'_>, place: &Place, answers: &mut Vec<Answer>) {
+fn check_orphaned_lock(input: &Input<'_>, place: &LockLocation, results: &mut Vec<CheckResult>) {
     let of = |one: &&DaemonSet| one.metadata.namespace == place.namespace && one.metadata.name == place.name;
     let carrier = input.facts.daemon_sets.good().find(of);
     if carrier.is_some_and(|carrier| kured_container(carrier).is_none()) && place.text.is_some() {
-        answers.push(
-            Answer::new(
+        results.push(
+            CheckResult::new(
                 Status::Warn,
                 Some(Reason::KuredSettingRisky),
                 format!("{} carries a lock and runs no kured", place.object()),

@@ -2,10 +2,12 @@
 
 use std::collections::BTreeMap;
 
-use super::{Answer, Family, FamilyId, Input, View, named};
+use super::{CheckResult, Family, FamilyId, Input, KuredObjects, list_names};
 use crate::api::{Evidence, Reason, SourceId, Status};
 use crate::facts::KuredPod;
-use crate::kured::{Advice, Flag, Flags, Places, installations, judge, places_of, strips_the_lock};
+use crate::kured::{
+    ConfigIssue, Flag, Flags, LockLocations, find_locks_in, flux_strips_lock, installations, lint_flags,
+};
 
 /// The row of this family.
 pub(super) const FAMILY: Family = Family {
@@ -15,25 +17,25 @@ pub(super) const FAMILY: Family = Family {
     check,
 };
 
-fn check(input: &Input<'_>) -> Vec<Answer> {
-    let mut answers = Vec::new();
-    let View { daemon_sets, pods, .. } = View::of(input, &mut answers);
-    let Some(daemon_sets) = daemon_sets else { return answers };
+fn check(input: &Input<'_>) -> Vec<CheckResult> {
+    let mut results = Vec::new();
+    let KuredObjects { daemon_sets, pods, .. } = KuredObjects::of(input, &mut results);
+    let Some(daemon_sets) = daemon_sets else { return results };
     if installations(&daemon_sets).is_empty() {
-        if answers.is_empty() {
-            answers.push(Answer::not_applicable("kured is not installed"));
+        if results.is_empty() {
+            results.push(CheckResult::not_applicable("kured is not installed"));
         }
-        return answers;
+        return results;
     }
     if let Some(pods) = pods {
-        of_pods(input, &pods, &mut answers);
+        check_pods(input, &pods, &mut results);
     }
-    if let Places::Found(places) = places_of(&daemon_sets) {
+    if let LockLocations::Found(places) = find_locks_in(&daemon_sets) {
         for place in places {
             let of = |one: &&&crate::facts::DaemonSet| {
                 one.metadata.namespace == place.namespace && one.metadata.name == place.name
             };
-            let Some((label, manager)) = daemon_sets.iter().find(of).and_then(|one| strips_the_lock(one, &place.key))
+            let Some((label, manager)) = daemon_sets.iter().find(of).and_then(|one| flux_strips_lock(one, &place.key))
             else {
                 continue;
             };
@@ -41,8 +43,8 @@ fn check(input: &Input<'_>) -> Vec<Answer> {
                 "Flux will take the lock off {} at its next reconciliation: `{manager}` set it",
                 place.object()
             );
-            answers.push(
-                Answer::new(Status::Warn, Some(Reason::KuredLockStripped), message)
+            results.push(
+                CheckResult::new(Status::Warn, Some(Reason::KuredLockStripped), message)
                     .with(Evidence::new(
                         place.object(),
                         format!("managedFields of {}", place.key),
@@ -54,19 +56,19 @@ fn check(input: &Input<'_>) -> Vec<Answer> {
             );
         }
     }
-    answers
+    results
 }
 
 /// The same advice for several nodes is one answer.
-fn of_pods(input: &Input<'_>, pods: &[&KuredPod], answers: &mut Vec<Answer>) {
-    let mut by_advice: BTreeMap<Advice, Vec<&str>> = BTreeMap::new();
+fn check_pods(input: &Input<'_>, pods: &[&KuredPod], results: &mut Vec<CheckResult>) {
+    let mut by_advice: BTreeMap<ConfigIssue, Vec<&str>> = BTreeMap::new();
     let mut by_period: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     let mut commands: BTreeMap<String, Vec<&str>> = BTreeMap::new();
     for pod in pods.iter().filter(|pod| !pod.is_finished()) {
         let (Some(node), Some(flags)) = (pod.node_name.as_deref(), pod.flags()) else { continue };
-        let advice = judge(&flags, node, input.settings, input.now);
+        let advice = lint_flags(&flags, node, input.settings, input.now);
         if !advice.iter().any(|one| matches!(one.status, Status::Block | Status::Unknown)) {
-            by_period.entry(flags.shown(Flag::Period)).or_default().push(node);
+            by_period.entry(flags.format_value(Flag::Period)).or_default().push(node);
         }
         if let Some(command) = sentinel_command(&flags) {
             commands.entry(command).or_default().push(node);
@@ -76,25 +78,26 @@ fn of_pods(input: &Input<'_>, pods: &[&KuredPod], answers: &mut Vec<Answer>) {
         }
     }
     for (period, nodes) in &by_period {
-        let message = format!("kured on {} asks maint every {period} before it reboots", named(nodes.iter().copied()));
-        answers.push(Answer::pass(message));
+        let message =
+            format!("kured on {} asks maint every {period} before it reboots", list_names(nodes.iter().copied()));
+        results.push(CheckResult::pass(message));
     }
-    let mut told: Vec<_> = by_advice.into_iter().collect();
-    told.sort_by(|a, b| b.0.status.cmp(&a.0.status).then_with(|| a.0.cmp(&b.0)));
-    answers.extend(told.into_iter().map(|(advice, nodes)| answer(advice, &nodes)));
+    let mut sorted: Vec<_> = by_advice.into_iter().collect();
+    sorted.sort_by(|a, b| b.0.status.cmp(&a.0.status).then_with(|| a.0.cmp(&b.0)));
+    results.extend(sorted.into_iter().map(|(advice, nodes)| advice_result(advice, &nodes)));
     for (command, nodes) in commands {
         let message = format!(
             "kured on {} looks at a command instead of a file ({command}): `maint reboot` cannot make it act",
-            named(nodes.iter().copied())
+            list_names(nodes.iter().copied())
         );
-        answers.push(
-            Answer::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
+        results.push(
+            CheckResult::new(Status::Warn, Some(Reason::KuredSettingRisky), message)
                 .with(Evidence::new("kured", "--reboot-sentinel-command", &command, "a sentinel file"))
-                .help(format!("take {} away, and set --reboot-sentinel", Flag::RebootSentinelCommand.told())),
+                .help(format!("take {} away, and set --reboot-sentinel", Flag::RebootSentinelCommand.describe())),
         );
     }
-    if by_period.is_empty() && answers.is_empty() {
-        answers.push(Answer::new(
+    if by_period.is_empty() && results.is_empty() {
+        results.push(CheckResult::new(
             Status::Unknown,
             Some(Reason::KuredPodNotReady),
             "no pod runs kured: nothing is known of its flags",
@@ -106,21 +109,21 @@ fn sentinel_command(flags: &Flags) -> Option<String> {
     flags.text(Flag::RebootSentinelCommand).ok().filter(|command| !command.is_empty())
 }
 
-fn answer(advice: Advice, nodes: &[&str]) -> Answer {
-    let Advice { status, reason, does, flag, value, wanted } = advice;
+fn advice_result(advice: ConfigIssue, nodes: &[&str]) -> CheckResult {
+    let ConfigIssue { status, reason, description: does, flag, value, expected } = advice;
     let field = flag.map_or_else(|| "image".to_owned(), |flag| format!("--{flag}"));
-    let object = format!("kured on {}", named(nodes.iter().copied()));
+    let object = format!("kured on {}", list_names(nodes.iter().copied()));
     let remedy = match flag {
         Some(_) if reason == Reason::KuredWindowTooNarrow => format!(
             "take {}, {} and {} away, or make the window wider than maint's own",
-            Flag::RebootDays.told(),
-            Flag::StartTime.told(),
-            Flag::EndTime.told()
+            Flag::RebootDays.describe(),
+            Flag::StartTime.describe(),
+            Flag::EndTime.describe()
         ),
-        Some(flag) => format!("set {}: {wanted}", flag.told()),
-        None => format!("set the image (chart: image.tag): {wanted}"),
+        Some(flag) => format!("set {}: {expected}", flag.describe()),
+        None => format!("set the image (chart: image.tag): {expected}"),
     };
-    Answer::new(status, Some(reason), format!("{object} {does}"))
-        .with(Evidence::new(object, field, value, wanted))
+    CheckResult::new(status, Some(reason), format!("{object} {does}"))
+        .with(Evidence::new(object, field, value, expected))
         .help(remedy)
 }

@@ -7,10 +7,10 @@ use crate::facts::FailureKind;
 use crate::gates::testing::{World, ago, now};
 
 /// The answers of a family on a healthy cluster with kured, bent in one place.
-fn ask(family: FamilyId, bend: impl FnOnce(&mut World, &mut Facts)) -> Vec<Answer> {
+fn run_family(family: FamilyId, mutate: impl FnOnce(&mut World, &mut Facts)) -> Vec<CheckResult> {
     let mut world = World::healthy().with_kured();
     let mut unused = Facts::default();
-    bend(&mut world, &mut unused);
+    mutate(&mut world, &mut unused);
     let case = world.case();
     let mut facts = case.facts;
     if !matches!(unused.nodes, Observation::NotAsked) {
@@ -23,44 +23,44 @@ fn ask(family: FamilyId, bend: impl FnOnce(&mut World, &mut Facts)) -> Vec<Answe
     settings.action.pod.enabled = true;
     let input =
         Input { facts: &facts, settings: &settings, dry_runs: &[(Preflight::ActionPod, DryRun::Accepted)], now: now() };
-    let (_, answers) = examine(&input).into_iter().find(|(one, _)| one.id == family).expect("the family");
-    answers
+    let (_, results) = examine(&input).into_iter().find(|(one, _)| one.id == family).expect("the family");
+    results
 }
 
 #[test]
-fn every_family_has_one_row_and_is_fine_where_all_is_well() {
+fn every_family_passes_on_a_healthy_cluster() {
     assert_eq!(FAMILIES.iter().map(|family| family.id).collect::<Vec<_>>(), FamilyId::ALL);
     for family in FAMILIES {
-        let answers = ask(family.id, |_, _| {});
-        assert!(!answers.is_empty(), "{}: silence is no answer", family.id);
-        assert!(answers.iter().all(|answer| answer.status == Status::Pass), "{}: {answers:?}", family.id);
+        let results = run_family(family.id, |_, _| {});
+        assert!(!results.is_empty(), "{}: silence is no answer", family.id);
+        assert!(results.iter().all(|result| result.status == Status::Pass), "{}: {results:?}", family.id);
     }
 }
 
 #[test]
-fn what_could_not_be_read_is_never_fine() {
+fn unreadable_sources_never_pass() {
     for family in FAMILIES {
         let refused = |facts: &mut Facts| {
             facts.daemon_sets =
                 Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: now() };
         };
-        let answers = ask(family.id, |_, facts| refused(facts));
-        assert!(answers.iter().any(|answer| answer.status == Status::Unknown), "{}: {answers:?}", family.id);
-        let answers = ask(family.id, |_, facts| facts.daemon_sets = Observation::Absent { at: now() });
-        let told = answers.iter().any(|answer| answer.status == Status::Unknown);
-        assert!(told || family.id == FamilyId::Rights, "{}: {answers:?}", family.id);
+        let results = run_family(family.id, |_, facts| refused(facts));
+        assert!(results.iter().any(|result| result.status == Status::Unknown), "{}: {results:?}", family.id);
+        let results = run_family(family.id, |_, facts| facts.daemon_sets = Observation::Absent { at: now() });
+        let reported = results.iter().any(|result| result.status == Status::Unknown);
+        assert!(reported || family.id == FamilyId::Permissions, "{}: {results:?}", family.id);
     }
-    let rights = ask(FamilyId::Rights, |_, facts| {
+    let permissions = run_family(FamilyId::Permissions, |_, facts| {
         facts.nodes = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: now() };
     });
-    assert!(rights[0].message.contains("the right to list nodes is missing: 403"), "{rights:?}");
-    assert!(rights[0].remedy[0].starts_with("kubectl auth can-i list nodes -A"), "{rights:?}");
+    assert!(permissions[0].message.contains("the right to list nodes is missing: 403"), "{permissions:?}");
+    assert!(permissions[0].remedy[0].starts_with("kubectl auth can-i list nodes -A"), "{permissions:?}");
 }
 
 type Row = (&'static str, FamilyId, fn(&mut World), Status, &'static str);
 
 #[test]
-fn what_it_finds() {
+fn reports_each_problem_with_a_remedy() {
     use FamilyId::{Installation, Leftovers, Lock};
     const LOCK: &str = "weave.works/kured-node-lock";
     fn lock(world: &mut World, text: &str) {
@@ -197,29 +197,29 @@ fn what_it_finds() {
         ),
         ("garbage hides who holds", Leftovers, |w| lock(w, "x"), Status::Unknown, "while its lock cannot be read"),
     ];
-    for (row, family, bend, status, message) in rows {
-        let answers = ask(family, |world, _| bend(world));
-        let found = answers.iter().find(|answer| answer.message.contains(message));
-        assert_eq!(found.map(|answer| answer.status), Some(status), "{row}: {answers:?}");
-        let told = found.expect("there");
-        assert!(!matches!(status, Status::Warn | Status::Block) || !told.remedy.is_empty(), "{row}: nothing to do");
+    for (row, family, mutate, status, message) in rows {
+        let results = run_family(family, |world, _| mutate(world));
+        let found = results.iter().find(|result| result.message.contains(message));
+        assert_eq!(found.map(|result| result.status), Some(status), "{row}: {results:?}");
+        let reported = found.expect("there");
+        assert!(!matches!(status, Status::Warn | Status::Block) || !reported.remedy.is_empty(), "{row}: nothing to do");
     }
 }
 
 #[test]
-fn the_same_fault_on_several_nodes_is_one_answer() {
-    let answers = ask(FamilyId::Settings, |world, _| {
+fn groups_nodes_with_the_same_problem() {
+    let results = run_family(FamilyId::Settings, |world, _| {
         for name in ["kured-worker1", "kured-worker3"] {
             world.named(SourceId::KuredPods, name)["spec"]["containers"][0]["args"] = json!(["--period=1h"]);
         }
     });
     let blocks: Vec<_> =
-        answers.iter().filter(|answer| answer.status == Status::Block).map(|answer| answer.message.as_str()).collect();
-    assert_eq!(blocks.len(), 2, "{answers:?}");
+        results.iter().filter(|result| result.status == Status::Block).map(|result| result.message.as_str()).collect();
+    assert_eq!(blocks.len(), 2, "{results:?}");
     assert!(blocks[0].starts_with("kured on worker1, worker3 asks nobody"), "{blocks:?}");
-    assert!(answers[0].message.starts_with("kured on worker2 asks maint every 1m"), "{answers:?}");
+    assert!(results[0].message.starts_with("kured on worker2 asks maint every 1m"), "{results:?}");
     assert_eq!(
-        answers[1].remedy,
+        results[1].remedy,
         ["set --prometheus-url (chart: configuration.prometheusUrl): http://maint.maint/kured/$(KURED_NODE_ID)"]
     );
 }
@@ -241,8 +241,8 @@ fn a_sentinel_pod_that_cannot_work_is_reported() {
         let mut case = world.case();
         case.settings.kured.sentinel.image = "busybox@sha256:00".into();
         let dry_runs = &[(Preflight::Sentinel("/var/run/reboot-required".into()), result)];
-        let answers =
+        let results =
             (actions::FAMILY.check)(&Input { facts: &case.facts, settings: &case.settings, dry_runs, now: now() });
-        assert!(matches!(&answers[..], [one] if one.status == status && one.message.contains(text)), "{answers:?}");
+        assert!(matches!(&results[..], [one] if one.status == status && one.message.contains(text)), "{results:?}");
     }
 }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use serde::Serialize;
 
 use super::operator::{self, Operator};
-use super::view::{Entry, View};
+use super::view::{DrainView, PodEntry};
 use crate::facts::{PodDisruptionBudget, UnhealthyPolicy};
 
 /// More entries in `status.disruptedPods` than this are refused (`MaxDisruptedPodSize`, Kubernetes).
@@ -13,15 +13,15 @@ const MAX_DISRUPTED_PODS: usize = 2000;
 
 /// What the API server would say to an eviction now.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Leave {
+pub enum EvictionCheck {
     /// Yes, and no budget is asked: there is none, or the pod is pending or ending.
-    Unasked,
+    Unrestricted,
     /// Yes, and its budget has no part in it: the pod is not Ready, and the budget's policy lets such go.
     Unhealthy,
     /// Yes, and it takes one of what the budget allows.
-    Takes,
+    UsesBudget,
     /// No.
-    No(Refusal),
+    Refused(Refusal),
 }
 
 /// Why it would say no.
@@ -59,7 +59,7 @@ pub enum Refusal {
 impl Refusal {
     /// The part that stays the same while the numbers change.
     #[must_use]
-    pub fn lead(&self) -> String {
+    pub fn summary(&self) -> String {
         match self {
             Self::Unknown(_) => "waits: its budgets are not known".to_owned(),
             Self::TwoBudgets(names) => format!("is blocked by more than one budget ({})", names.join(", ")),
@@ -99,37 +99,41 @@ impl Refusal {
 }
 
 /// What the API server would say to an eviction of this pod, in the order of its own checks (policy/v1, 1.36).
-pub(super) fn leave(entry: &Entry<'_>) -> Leave {
+pub(super) fn check_eviction(entry: &PodEntry<'_>) -> EvictionCheck {
     let pod = entry.pod;
-    if pod.is_ending() || pod.is_finished() || pod.phase == "Pending" {
-        return Leave::Unasked;
+    if pod.is_terminating() || pod.is_finished() || pod.phase == "Pending" {
+        return EvictionCheck::Unrestricted;
     }
     if let Some(why) = &entry.budgets_unknown {
-        return Leave::No(Refusal::Unknown(why.clone()));
+        return EvictionCheck::Refused(Refusal::Unknown(why.clone()));
     }
     let budget = match entry.budgets.as_slice() {
-        [] => return Leave::Unasked,
+        [] => return EvictionCheck::Unrestricted,
         [budget] => *budget,
         several => {
-            return Leave::No(Refusal::TwoBudgets(several.iter().map(|one| one.metadata.full_name()).collect()));
+            return EvictionCheck::Refused(Refusal::TwoBudgets(
+                several.iter().map(|one| one.metadata.full_name()).collect(),
+            ));
         }
     };
     let name = budget.metadata.full_name();
-    if !pod.says_ready() {
+    if !pod.has_ready_condition() {
         match &budget.unhealthy_policy {
-            UnhealthyPolicy::AlwaysAllow => return Leave::Unhealthy,
+            UnhealthyPolicy::AlwaysAllow => return EvictionCheck::Unhealthy,
             UnhealthyPolicy::IfHealthyBudget
                 if budget.current_healthy >= budget.desired_healthy && budget.desired_healthy > 0 =>
             {
-                return Leave::Unhealthy;
+                return EvictionCheck::Unhealthy;
             }
             UnhealthyPolicy::IfHealthyBudget => {}
-            UnhealthyPolicy::Unknown(policy) => return Leave::No(Refusal::UnknownPolicy(name, policy.clone())),
+            UnhealthyPolicy::Unknown(policy) => {
+                return EvictionCheck::Refused(Refusal::UnknownPolicy(name, policy.clone()));
+            }
         }
     }
     match refusal(budget, &name, entry.operator) {
-        Some(why) => Leave::No(why),
-        None => Leave::Takes,
+        Some(why) => EvictionCheck::Refused(why),
+        None => EvictionCheck::UsesBudget,
     }
 }
 
@@ -137,7 +141,7 @@ pub(super) fn leave(entry: &Entry<'_>) -> Leave {
 fn refusal(budget: &PodDisruptionBudget, name: &str, operator: Option<Operator>) -> Option<Refusal> {
     if !budget.is_observed() {
         return Some(match budget.sync_failure() {
-            Some(message) if budget.fails_as_it_is() => Refusal::SyncFailed(name.to_owned(), message.to_owned()),
+            Some(message) if budget.is_failure_current() => Refusal::SyncFailed(name.to_owned(), message.to_owned()),
             Some(message) => Refusal::SyncFailedBefore(name.to_owned(), message.to_owned()),
             None => Refusal::BeingProcessed(name.to_owned()),
         });
@@ -160,7 +164,7 @@ fn refusal(budget: &PodDisruptionBudget, name: &str, operator: Option<Operator>)
 
 crate::api::names! {
     /// What a budget says of a drain.
-    Verdict, "verdict", {
+    BudgetVerdict, "verdict", {
         /// It never allows an eviction until somebody changes something.
         Permanent = "permanent",
         /// It allows none now.
@@ -175,13 +179,13 @@ crate::api::names! {
 /// What one budget says of a node's drain.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct BudgetLook {
+pub struct BudgetSummary {
     /// Namespace of the budget.
     pub namespace: String,
     /// Its name.
     pub name: String,
     /// What it says.
-    pub verdict: Verdict,
+    pub verdict: BudgetVerdict,
     /// The operator that lifts it by itself, where it is known.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub operator: Option<Operator>,
@@ -200,41 +204,44 @@ pub struct BudgetLook {
 }
 
 /// What every budget that covers a pod of the node says of it, worst first.
-pub(super) fn looks(view: &View<'_>) -> Vec<BudgetLook> {
-    let mut covered: BTreeMap<(&str, &str), (&PodDisruptionBudget, Vec<&Entry<'_>>)> = BTreeMap::new();
-    for entry in view.going() {
+pub(super) fn summaries(view: &DrainView<'_>) -> Vec<BudgetSummary> {
+    let mut covered: BTreeMap<(&str, &str), (&PodDisruptionBudget, Vec<&PodEntry<'_>>)> = BTreeMap::new();
+    for entry in view.to_evict() {
         for budget in &entry.budgets {
             let key = (budget.metadata.namespace.as_str(), budget.metadata.name.as_str());
             covered.entry(key).or_insert((budget, Vec::new())).1.push(entry);
         }
     }
-    let mut found: Vec<BudgetLook> = covered.values().map(|(budget, entries)| look(budget, entries)).collect();
+    let mut found: Vec<BudgetSummary> = covered.values().map(|(budget, entries)| summarize(budget, entries)).collect();
     found.sort_by_key(|one| one.verdict);
     found
 }
 
 /// Pods that take one of what the budget allows, whether it allows one now or not.
-fn takers(entries: &[&Entry<'_>]) -> usize {
-    entries.iter().filter(|entry| !matches!(leave(entry), Leave::Unasked | Leave::Unhealthy)).count()
+fn count_budgeted(entries: &[&PodEntry<'_>]) -> usize {
+    entries
+        .iter()
+        .filter(|entry| !matches!(check_eviction(entry), EvictionCheck::Unrestricted | EvictionCheck::Unhealthy))
+        .count()
 }
 
-fn look(budget: &PodDisruptionBudget, entries: &[&Entry<'_>]) -> BudgetLook {
-    let pods = takers(entries);
+fn summarize(budget: &PodDisruptionBudget, entries: &[&PodEntry<'_>]) -> BudgetSummary {
+    let pods = count_budgeted(entries);
     let operator = Operator::of_budget(budget).or_else(|| entries.iter().find_map(|entry| entry.operator));
     let allowed = budget.disruptions_allowed;
     let (verdict, why, advice) = if pods == 0 {
-        (Verdict::Free, "no pod here takes one of what it allows".to_owned(), String::new())
+        (BudgetVerdict::Free, "no pod here takes one of what it allows".to_owned(), String::new())
     } else {
-        judge(budget, entries, operator)
+        evaluate(budget, entries, operator)
     };
     let rounds = match verdict {
-        Verdict::Waves => i64::try_from(pods).ok().map(|pods| (pods - 1) / allowed.max(1) + 1),
-        Verdict::Free => Some(0),
-        Verdict::Permanent | Verdict::Now => None,
+        BudgetVerdict::Waves => i64::try_from(pods).ok().map(|pods| (pods - 1) / allowed.max(1) + 1),
+        BudgetVerdict::Free => Some(0),
+        BudgetVerdict::Permanent | BudgetVerdict::Now => None,
     };
     #[cfg(test)]
     assert!(!budget.metadata.name.is_empty(), "a budget has a name");
-    BudgetLook {
+    BudgetSummary {
         namespace: budget.metadata.namespace.clone(),
         name: budget.metadata.name.clone(),
         verdict,
@@ -247,55 +254,62 @@ fn look(budget: &PodDisruptionBudget, entries: &[&Entry<'_>]) -> BudgetLook {
     }
 }
 
-fn judge(
+fn evaluate(
     budget: &PodDisruptionBudget,
-    entries: &[&Entry<'_>],
+    entries: &[&PodEntry<'_>],
     operator: Option<Operator>,
-) -> (Verdict, String, String) {
+) -> (BudgetVerdict, String, String) {
     let (expected, desired, healthy) = (budget.expected_pods, budget.desired_healthy, budget.current_healthy);
     let name = budget.metadata.full_name();
     match refusal(budget, &name, operator) {
         None => {
-            let pods = takers(entries);
-            (Verdict::Waves, format!("{pods} here, {} may go at a time", budget.disruptions_allowed), String::new())
+            let pods = count_budgeted(entries);
+            (
+                BudgetVerdict::Waves,
+                format!("{pods} here, {} may go at a time", budget.disruptions_allowed),
+                String::new(),
+            )
         }
         Some(why @ Refusal::SyncFailedBefore(..)) => {
             let advice = "it is looked at again; whether it can be computed now is known once its controller has tried";
-            (Verdict::Now, why.detail().trim_start_matches("which ").to_owned(), advice.to_owned())
+            (BudgetVerdict::Now, why.detail().trim_start_matches("which ").to_owned(), advice.to_owned())
         }
         Some(why @ Refusal::SyncFailed(..)) => {
             let advice = "its pods' owner has no scale subresource: use minAvailable with a whole number";
-            (Verdict::Permanent, why.detail().trim_start_matches("which ").to_owned(), advice.to_owned())
+            (BudgetVerdict::Permanent, why.detail().trim_start_matches("which ").to_owned(), advice.to_owned())
         }
         Some(Refusal::NoneAllowed { .. }) if expected > 0 && desired >= expected => match operator {
             Some(one) => {
                 let primary = entries.iter().any(|entry| operator::is_primary(entry.pod));
                 let held =
                     if primary { "it keeps the primary until that has moved" } else { "it keeps all of them for now" };
-                (Verdict::Now, format!("{held}; {one} lifts it by itself"), one.advice().to_owned())
+                (BudgetVerdict::Now, format!("{held}; {one} lifts it by itself"), one.advice().to_owned())
             }
-            None => (Verdict::Permanent, format!("it wants all {expected} pods healthy at any time"), lift(budget)),
+            None => {
+                (BudgetVerdict::Permanent, format!("it wants all {expected} pods healthy at any time"), remedy(budget))
+            }
         },
         Some(Refusal::NoneAllowed { .. }) if expected == 0 => {
-            (Verdict::Now, "it counts no pods yet".to_owned(), String::new())
+            (BudgetVerdict::Now, "it counts no pods yet".to_owned(), String::new())
         }
         Some(Refusal::NoneAllowed { .. }) => {
-            let sick: Vec<String> = entries
+            let unready: Vec<String> = entries
                 .iter()
-                .filter(|entry| !entry.pod.says_ready())
+                .filter(|entry| !entry.pod.has_ready_condition())
                 .map(|entry| entry.pod.metadata.full_name())
                 .collect();
-            let here = if sick.is_empty() { String::new() } else { format!("; not Ready here: {}", sick.join(", ")) };
+            let here =
+                if unready.is_empty() { String::new() } else { format!("; not Ready here: {}", unready.join(", ")) };
             let away = expected.saturating_sub(healthy).max(0);
             let why = format!("{away} of its {expected} pods are not healthy, and it needs {desired}{here}");
-            (Verdict::Now, why, "it lets go again once they are".to_owned())
+            (BudgetVerdict::Now, why, "it lets go again once they are".to_owned())
         }
-        Some(other) => (Verdict::Now, other.detail().trim_start_matches("which ").to_owned(), String::new()),
+        Some(other) => (BudgetVerdict::Now, other.detail().trim_start_matches("which ").to_owned(), String::new()),
     }
 }
 
 /// What would let a pod go.
-fn lift(budget: &PodDisruptionBudget) -> String {
+fn remedy(budget: &PodDisruptionBudget) -> String {
     let (expected, metadata) = (budget.expected_pods, &budget.metadata);
     if let Some(most) = &budget.max_unavailable {
         return format!("it says maxUnavailable {most}: say 1, or take the budget away for the night");

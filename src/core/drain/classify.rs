@@ -1,6 +1,6 @@
 //! What becomes of a pod when its node is drained.
 
-use super::rules::{SaidBy, Treatment};
+use super::rules::{Treatment, TreatmentSource};
 use super::waves::Wave;
 use crate::api::Reason;
 use crate::config::Then;
@@ -9,18 +9,18 @@ use crate::mutant;
 
 /// What becomes of a pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Class {
+pub enum Disposition {
     /// It stays, and the node counts as drained with it.
-    Stays(Stay),
+    Stays(StayReason),
     /// It goes in this wave.
-    Goes(Wave),
+    Evict(Wave),
     /// It would have to go and is not evicted.
-    Never(Never),
+    Unevictable(UnevictableReason),
 }
 
 /// Why a pod stays.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Stay {
+pub enum StayReason {
     /// A static pod's mirror: the API cannot end it.
     Mirror,
     /// Its DaemonSet would put it back at once.
@@ -28,10 +28,10 @@ pub enum Stay {
     /// It runs no more; left so that its logs survive.
     Finished,
     /// A rule or a label says so.
-    Skipped(SaidBy),
+    Skipped(TreatmentSource),
 }
 
-impl std::fmt::Display for Stay {
+impl std::fmt::Display for StayReason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Mirror => f.write_str("static pod"),
@@ -44,20 +44,20 @@ impl std::fmt::Display for Stay {
 
 /// Why a pod is not evicted although it would have to go.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Never {
+pub enum UnevictableReason {
     /// No controller would bring it back: it would be lost.
     NoController,
     /// Its DaemonSet is gone, so that nothing would bring it back.
     DaemonSetGone(String),
     /// It is to be skipped, and kured, which drains by itself, skips nothing.
-    SkippedWithKured(SaidBy),
+    SkippedWithKured(TreatmentSource),
     /// More than one budget covers it: the API server refuses every eviction.
     TwoBudgets(Vec<String>),
     /// Its budget never allows one.
     Budget(String),
 }
 
-impl std::fmt::Display for Never {
+impl std::fmt::Display for UnevictableReason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::NoController => f.write_str("has no controller, so nothing would bring it back"),
@@ -73,7 +73,7 @@ impl std::fmt::Display for Never {
     }
 }
 
-impl Never {
+impl UnevictableReason {
     /// Why, as gates name it.
     #[must_use]
     pub const fn reason(&self) -> Reason {
@@ -121,7 +121,7 @@ impl DaemonSets {
     }
 
     /// Whether the DaemonSet that controls the pod is gone. Of another group, such as OpenKruise's, they are not listed.
-    fn are_without(&self, pod: &Pod) -> bool {
+    fn is_orphan(&self, pod: &Pod) -> bool {
         let (Some(uids), Some(owner)) = (&self.0, &pod.controller) else { return false };
         owner.group() == "apps" && !owner.uid.is_empty() && !uids.contains(&owner.uid)
     }
@@ -134,33 +134,37 @@ pub(super) fn classify(
     daemon_sets: &DaemonSets,
     own_namespace: &str,
     by_kured: bool,
-) -> Class {
+) -> Disposition {
     if pod.mirror {
-        return Class::Stays(Stay::Mirror);
+        return Disposition::Stays(StayReason::Mirror);
     }
     if pod.is_finished() {
-        return Class::Stays(Stay::Finished);
+        return Disposition::Stays(StayReason::Finished);
     }
-    let daemon = pod.is_of("DaemonSet");
-    let orphan = daemon && daemon_sets.are_without(pod);
+    let daemon = pod.is_controlled_by("DaemonSet");
+    let orphan = daemon && daemon_sets.is_orphan(pod);
     let stays = daemon && !orphan;
     mutant!(EvictsDaemonSets => let stays = false);
     if stays {
-        return Class::Stays(Stay::DaemonSet);
+        return Disposition::Stays(StayReason::DaemonSet);
     }
     let wave = Wave::of(pod, treatment, own_namespace);
     if treatment.then == Then::Skip {
-        let by = treatment.said_by.clone();
-        return if by_kured { Class::Never(Never::SkippedWithKured(by)) } else { Class::Stays(Stay::Skipped(by)) };
+        let by = treatment.source.clone();
+        return if by_kured {
+            Disposition::Unevictable(UnevictableReason::SkippedWithKured(by))
+        } else {
+            Disposition::Stays(StayReason::Skipped(by))
+        };
     }
     // What ends already ends, whoever wanted it; our own pod is evicted by ourselves.
-    if pod.is_ending() || treatment.force || wave.own {
-        return Class::Goes(wave);
+    if pod.is_terminating() || treatment.force || wave.own {
+        return Disposition::Evict(wave);
     }
     match &pod.controller {
-        Some(owner) if orphan => Class::Never(Never::DaemonSetGone(owner.name.clone())),
-        None => Class::Never(Never::NoController),
-        Some(_) => Class::Goes(wave),
+        Some(owner) if orphan => Disposition::Unevictable(UnevictableReason::DaemonSetGone(owner.name.clone())),
+        None => Disposition::Unevictable(UnevictableReason::NoController),
+        Some(_) => Disposition::Evict(wave),
     }
 }
 
@@ -186,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn what_stays_what_goes_and_what_never_goes() {
+    fn classifies_pods() {
         let settings = settings(
             "[[drain.rules]]\nname = \"keep\"\npods = \"app=keep\"\nthen = \"skip\"\n[[drain.rules]]\nname = \"bare\"\npods = \"app=bare\"\nforce = true\n",
         );
@@ -319,20 +323,20 @@ mod tests {
                 "goes: own",
             ),
         ];
-        for (row, pod, daemon_sets, by_kured, wanted) in rows {
+        for (row, pod, daemon_sets, by_kured, expected) in rows {
             let treatment = Treatment::of(&pod, &settings.drain);
-            let told = match classify(&pod, &treatment, daemon_sets, "maint", by_kured) {
-                Class::Stays(why) => format!("stays: {why}"),
-                Class::Goes(wave) => format!("goes: {wave}"),
-                Class::Never(why) => format!("never: {why}"),
+            let actual = match classify(&pod, &treatment, daemon_sets, "maint", by_kured) {
+                Disposition::Stays(why) => format!("stays: {why}"),
+                Disposition::Evict(wave) => format!("goes: {wave}"),
+                Disposition::Unevictable(why) => format!("never: {why}"),
             };
-            assert_eq!(told, wanted, "{row}");
+            assert_eq!(actual, expected, "{row}");
         }
     }
 
     #[test]
-    fn a_bare_pod_is_told_how_to_go() {
-        let remedy = Never::NoController.remedy("shop", "web-0");
+    fn remedy_for_a_bare_pod_names_the_annotation() {
+        let remedy = UnevictableReason::NoController.remedy("shop", "web-0");
         assert_eq!(remedy, "delete it, or let it go: kubectl -n shop annotate pod web-0 maint.dev/evict=true");
     }
 }

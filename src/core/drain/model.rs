@@ -6,19 +6,19 @@ use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
 use serde_json::{Value, json};
 
-use super::answer::{Answer, Answered, Eviction, Lane};
-use super::answers::Answers;
-use super::next::{Next, next};
-use super::testing::{Cluster, NODE, budget_document, look, now, of_set, pod_document, settings, workload};
-use super::view::View;
-use super::wait::Wait;
+use super::eviction::{Eviction, EvictionQueue, EvictionResponse, EvictionResult};
+use super::history::EvictionHistory;
+use super::next::{DrainStep, next_step};
+use super::testing::{Cluster, NODE, budget_document, now, pod_document, settings, stateful_pod, with_view, workload};
+use super::view::DrainView;
+use super::wait::WaitReason;
 
 /// Steps after which every pod must be gone.
-const MOST_STEPS: usize = 2_000;
+const MAX_STEPS: usize = 2_000;
 
 /// What the server does with an eviction that its budget allows.
 #[derive(Debug, Clone, Copy)]
-enum Chance {
+enum Behavior {
     Accept,
     Transient,
     Throttle,
@@ -33,7 +33,7 @@ struct World {
     at: Timestamp,
     /// When pods that end are gone, by uid.
     ends: BTreeMap<String, Timestamp>,
-    chances: Vec<Chance>,
+    behaviors: Vec<Behavior>,
     used: usize,
     /// Pods that somebody replaced by others of the same name.
     replaced: Vec<String>,
@@ -44,11 +44,11 @@ fn text<'v>(value: &'v Value, pointer: &str) -> &'v str {
 }
 
 impl World {
-    fn chance(&mut self) -> Chance {
-        let found = self.chances.get(self.used % self.chances.len()).copied().unwrap_or(Chance::Accept);
+    fn next_behavior(&mut self) -> Behavior {
+        let found = self.behaviors.get(self.used % self.behaviors.len()).copied().unwrap_or(Behavior::Accept);
         self.used += 1;
         // A server that never accepts proves nothing.
-        if self.used > 100 { Chance::Accept } else { found }
+        if self.used > 100 { Behavior::Accept } else { found }
     }
 
     fn budget_of(&mut self, uid: &str) -> Option<&mut Value> {
@@ -56,26 +56,26 @@ impl World {
     }
 
     /// What the server says, checked against all that must hold of what is sent.
-    fn evict(&mut self, eviction: &Eviction) -> Answer {
+    fn evict(&mut self, eviction: &Eviction) -> EvictionResponse {
         let pod = self.cluster.pods.iter().find(|pod| pod["metadata"]["uid"] == eviction.uid.as_str()).cloned();
         assert!(!self.replaced.contains(&eviction.uid), "sent to a pod whose name another one has: {eviction:?}");
-        let Some(pod) = pod else { return Answer::Gone };
+        let Some(pod) = pod else { return EvictionResponse::Gone };
         assert_eq!(text(&pod, "/spec/nodeName"), NODE, "sent to a pod of another node");
         assert!(pod["metadata"]["deletionTimestamp"].is_null(), "sent to a pod that is ending");
-        match self.chance() {
-            Chance::Transient => return Answer::Transient { message: "500".to_owned() },
-            Chance::Throttle => return Answer::Throttled { retry_after_seconds: Some(1) },
-            Chance::Webhook => return Answer::WebhookDenied { message: "denied the request".to_owned() },
-            Chance::Taken => {
-                return Answer::RefusedByBudget {
+        match self.next_behavior() {
+            Behavior::Transient => return EvictionResponse::Transient { message: "500".to_owned() },
+            Behavior::Throttle => return EvictionResponse::Throttled { retry_after_seconds: Some(1) },
+            Behavior::Webhook => return EvictionResponse::WebhookDenied { message: "denied the request".to_owned() },
+            Behavior::Taken => {
+                return EvictionResponse::RefusedByBudget {
                     budget: None,
                     message: "taken".to_owned(),
                     retry_after_seconds: None,
                 };
             }
-            Chance::Accept => {}
+            Behavior::Accept => {}
         }
-        if let Lane::Budget(uid) = &eviction.lane {
+        if let EvictionQueue::Budget(uid) = &eviction.queue {
             let budget = self.budget_of(uid).expect("its budget");
             let allowed = budget["status"]["disruptionsAllowed"].as_i64().expect("a number");
             assert!(allowed > 0, "sent although it must be refused");
@@ -89,10 +89,10 @@ impl World {
                 pod["metadata"]["deletionTimestamp"] = json!(ends.to_string());
             }
         }
-        if let Lane::StatefulSet(_) = eviction.lane {
+        if let EvictionQueue::StatefulSet(_) = eviction.queue {
             self.ready(eviction.name.split('-').next().unwrap_or_default(), -1);
         }
-        Answer::Accepted
+        EvictionResponse::Accepted
     }
 
     fn ready(&mut self, set: &str, by: i64) {
@@ -103,7 +103,7 @@ impl World {
     }
 
     /// Pods end, their successors become Ready elsewhere, budgets have room again.
-    fn pass(&mut self, to: Timestamp) {
+    fn advance(&mut self, to: Timestamp) {
         self.at = to;
         let over: Vec<String> = self.ends.iter().filter(|(_, at)| **at <= to).map(|(uid, _)| uid.clone()).collect();
         for uid in over {
@@ -135,22 +135,22 @@ fn pods() -> impl Strategy<Value = Vec<(usize, bool, bool)>> {
     prop::collection::vec((0..5_usize, any::<bool>(), prop::bool::weighted(0.2)), 1..30)
 }
 
-fn chance() -> impl Strategy<Value = Chance> {
+fn behavior() -> impl Strategy<Value = Behavior> {
     prop_oneof![
-        5 => Just(Chance::Accept),
-        1 => Just(Chance::Transient),
-        1 => Just(Chance::Throttle),
-        1 => Just(Chance::Webhook),
-        1 => Just(Chance::Taken),
+        5 => Just(Behavior::Accept),
+        1 => Just(Behavior::Transient),
+        1 => Just(Behavior::Throttle),
+        1 => Just(Behavior::Webhook),
+        1 => Just(Behavior::Taken),
     ]
 }
 
-fn world(pods: &[(usize, bool, bool)], allowed: [i64; 2], chances: Vec<Chance>) -> World {
+fn world(pods: &[(usize, bool, bool)], allowed: [i64; 2], behaviors: Vec<Behavior>) -> World {
     let mut documents = Vec::new();
     for (index, (app, critical, replaced)) in pods.iter().enumerate() {
         let mut pod = match app {
             // One application is a StatefulSet without a budget.
-            4 => of_set("db", index),
+            4 => stateful_pod("db", index),
             app => pod_document(
                 &format!("app{app}-{index}"),
                 json!({"metadata": {"labels": {"app": format!("app{app}")}}}),
@@ -178,45 +178,49 @@ fn world(pods: &[(usize, bool, bool)], allowed: [i64; 2], chances: Vec<Chance>) 
     set["metadata"]["resourceVersion"] = json!("1");
     let cluster =
         Cluster { budgets: budgets.collect(), pods: documents, stateful_sets: vec![set], ..Cluster::default() };
-    World { cluster, at: now(), ends: BTreeMap::new(), chances, used: 0, replaced }
+    World { cluster, at: now(), ends: BTreeMap::new(), behaviors, used: 0, replaced }
 }
 
 /// What must hold of what is asked, whatever is answered.
-fn check(view: &View<'_>, answers: &Answers, found: &Next) {
-    let mut taken: BTreeMap<&Lane, i64> = BTreeMap::new();
+fn check(view: &DrainView<'_>, history: &EvictionHistory, found: &DrainStep) {
+    let mut taken: BTreeMap<&EvictionQueue, i64> = BTreeMap::new();
     for eviction in &found.send {
-        *taken.entry(&eviction.lane).or_default() += 1;
+        *taken.entry(&eviction.queue).or_default() += 1;
         let entry = view.entries.iter().find(|entry| entry.pod.metadata.uid == eviction.uid);
         let entry = entry.expect("a pod that was seen on the node");
         assert_eq!(entry.pod.node_name.as_deref(), Some(NODE));
-        assert!(!entry.pod.is_ending() && !answers.is_on_its_way(&eviction.uid));
+        assert!(!entry.pod.is_terminating() && !history.is_in_flight(&eviction.uid));
     }
-    for (lane, count) in taken {
-        match lane {
-            Lane::Budget(uid) => {
+    for (queue, count) in taken {
+        match queue {
+            EvictionQueue::Budget(uid) => {
                 let mut budgets = view.entries.iter().flat_map(|entry| &entry.budgets);
                 let budget = budgets.find(|budget| budget.metadata.uid == *uid).expect("its budget");
                 assert!(count <= budget.disruptions_allowed, "more than {} allows", budget.metadata.name);
             }
-            Lane::StatefulSet(_) | Lane::Pod(_) => assert_eq!(count, 1, "{lane:?}"),
+            EvictionQueue::StatefulSet(_) | EvictionQueue::Pod(_) => assert_eq!(count, 1, "{queue:?}"),
         }
     }
-    let ending = found.waiting.iter().filter(|one| matches!(one.why, Wait::Ending { .. } | Wait::Stuck { .. })).count();
-    assert_eq!(ending, found.ending);
+    let ending = found
+        .waiting
+        .iter()
+        .filter(|one| matches!(one.why, WaitReason::Terminating { .. } | WaitReason::Stuck { .. }))
+        .count();
+    assert_eq!(ending, found.terminating);
 }
 
 /// Sends as whoever executes it does: lanes beside each other, each one after the other until an answer ends it.
-fn send(world: &mut World, answers: &mut Answers, found: &Next) {
-    let mut lanes: BTreeMap<&Lane, Vec<&Eviction>> = BTreeMap::new();
+fn send(world: &mut World, history: &mut EvictionHistory, found: &DrainStep) {
+    let mut queues: BTreeMap<&EvictionQueue, Vec<&Eviction>> = BTreeMap::new();
     for eviction in &found.send {
-        lanes.entry(&eviction.lane).or_default().push(eviction);
+        queues.entry(&eviction.queue).or_default().push(eviction);
     }
-    for evictions in lanes.into_values() {
+    for evictions in queues.into_values() {
         for eviction in evictions {
-            answers.sent(eviction);
-            let answer = world.evict(eviction);
-            let ends = answer.ends_lane();
-            answers.note(Answered { eviction: eviction.clone(), answer, at: world.at });
+            history.sent(eviction);
+            let response = world.evict(eviction);
+            let ends = response.ends_queue();
+            history.record(EvictionResult { eviction: eviction.clone(), response, at: world.at });
             if ends {
                 break;
             }
@@ -227,30 +231,30 @@ fn send(world: &mut World, answers: &mut Answers, found: &Next) {
 proptest! {
     #![proptest_config(crate::sample::properties(64))]
     #[test]
-    fn whatever_is_answered_nothing_is_sent_in_vain_and_every_pod_goes_in_the_end(
-        pods in pods(), first in 0..3_i64, second in 1..4_i64, chances in prop::collection::vec(chance(), 1..20),
+    fn sends_no_futile_eviction_and_eventually_evicts_every_pod(
+        pods in pods(), first in 0..3_i64, second in 1..4_i64, behaviors in prop::collection::vec(behavior(), 1..20),
     ) {
-        let mut world = world(&pods, [first.max(1), second], chances);
-        let (mut answers, settings) = (Answers::default(), settings(""));
+        let mut world = world(&pods, [first.max(1), second], behaviors);
+        let (mut history, settings) = (EvictionHistory::default(), settings(""));
         for step in 0.. {
-            prop_assert!(step < MOST_STEPS, "{} pods never went", world.cluster.pods.len());
+            prop_assert!(step < MAX_STEPS, "{} pods never went", world.cluster.pods.len());
             let (facts, at) = (world.cluster.facts(world.at), world.at);
-            let found = look(&facts, &settings, at, |view| {
-                let found = next(view, &answers, at);
-                assert_eq!(found, next(view, &answers, at), "the same look gives the same step");
-                check(view, &answers, &found);
+            let found = with_view(&facts, &settings, at, |view| {
+                let found = next_step(view, &history, at);
+                assert_eq!(found, next_step(view, &history, at), "the same look gives the same step");
+                check(view, &history, &found);
                 found
             });
             if found.waiting.is_empty() {
                 break;
             }
-            send(&mut world, &mut answers, &found);
+            send(&mut world, &mut history, &found);
             let soon = at + SignedDuration::from_secs(1);
             let least = at + SignedDuration::from_millis(100);
             // While pods end the cluster changes by itself; else nothing does before it is worth a look.
-            let most = if found.ending > 0 || !found.send.is_empty() { soon } else { Timestamp::MAX };
+            let most = if found.terminating > 0 || !found.send.is_empty() { soon } else { Timestamp::MAX };
             let to = found.wake_at.map_or(soon, |wake| wake.clamp(least, most));
-            world.pass(to);
+            world.advance(to);
         }
         let left = world.cluster.pods.iter().filter(|pod| pod["spec"]["nodeName"] == NODE).count();
         prop_assert_eq!(left, 0);

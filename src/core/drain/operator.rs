@@ -21,7 +21,7 @@ crate::api::names! {
 
 impl Operator {
     /// API groups of the kinds that own its objects, and the prefixes of its labels.
-    const fn marks(self) -> (&'static [&'static str], &'static [&'static str]) {
+    const fn identifiers(self) -> (&'static [&'static str], &'static [&'static str]) {
         match self {
             Self::CloudNativePg => (&["postgresql.cnpg.io"], &["cnpg.io/"]),
             Self::Longhorn => (&["longhorn.io"], &["longhorn.io/"]),
@@ -31,8 +31,8 @@ impl Operator {
         }
     }
 
-    fn recognises<'k>(self, owners: &[&OwnerReference], mut keys: impl Iterator<Item = &'k String>) -> bool {
-        let (groups, prefixes) = self.marks();
+    fn matches<'k>(self, owners: &[&OwnerReference], mut keys: impl Iterator<Item = &'k String>) -> bool {
+        let (groups, prefixes) = self.identifiers();
         owners.iter().any(|owner| groups.contains(&owner.group()))
             || keys.any(|key| prefixes.iter().any(|prefix| key.starts_with(prefix)))
     }
@@ -45,14 +45,14 @@ impl Operator {
             selector.match_labels.keys().chain(selector.expressions.iter().map(|(key, _, _)| key))
         });
         let keys: Vec<&String> = budget.metadata.labels.keys().chain(selected).collect();
-        Self::ALL.iter().copied().find(|one| one.recognises(&owners, keys.iter().copied()))
+        Self::ALL.iter().copied().find(|one| one.matches(&owners, keys.iter().copied()))
     }
 
     /// Whose pod it is.
     #[must_use]
     pub fn of_pod(pod: &Pod) -> Option<Self> {
         let owners: Vec<&OwnerReference> = pod.controller.iter().collect();
-        Self::ALL.iter().copied().find(|one| one.recognises(&owners, pod.metadata.labels.keys()))
+        Self::ALL.iter().copied().find(|one| one.matches(&owners, pod.metadata.labels.keys()))
     }
 
     /// What to do where it does not lift its budget.
@@ -95,7 +95,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn operators_are_known_by_owners_labels_and_selectors() {
+    fn identifies_operators_by_owners_labels_and_selectors() {
         let owner = |version: &str, kind: &str| json!([{"apiVersion": version, "kind": kind, "name": "x", "uid": "u", "controller": true}]);
         let rows = [
             (
@@ -126,14 +126,14 @@ mod tests {
             ("Strimzi", json!({"labels": {"strimzi.io/cluster": "k"}}), json!({"x": "y"}), Some(Operator::Strimzi)),
             ("nobody", json!({"labels": {"app.kubernetes.io/managed-by": "Helm"}}), json!({"app": "web"}), None),
         ];
-        for (row, metadata, labels, wanted) in rows {
+        for (row, metadata, labels, expected) in rows {
             let found = budget("web", json!({"metadata": metadata, "spec": {"selector": {"matchLabels": labels}}}));
-            assert_eq!(Operator::of_budget(&found), wanted, "{row}");
+            assert_eq!(Operator::of_budget(&found), expected, "{row}");
         }
     }
 
     #[test]
-    fn the_primary_of_a_database_is_known_by_its_label() {
+    fn identifies_the_primary_by_its_label() {
         let labelled = |labels: serde_json::Value| pod("db-1", json!({"metadata": {"labels": labels}}));
         let rows = [
             ("primary", json!({"cnpg.io/cluster": "db", "cnpg.io/instanceRole": "primary"}), true),
@@ -141,8 +141,8 @@ mod tests {
             ("old label", json!({"cnpg.io/cluster": "db", "role": "primary"}), true),
             ("another's primary", json!({"role": "primary"}), false),
         ];
-        for (row, labels, wanted) in rows {
-            assert_eq!(is_primary(&labelled(labels)), wanted, "{row}");
+        for (row, labels, expected) in rows {
+            assert_eq!(is_primary(&labelled(labels)), expected, "{row}");
         }
     }
 }

@@ -8,10 +8,10 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::answer::Lane;
-use super::budgets::{self, BudgetLook, Leave, Refusal, Verdict, leave};
-use super::classify::{Class, Never};
-use super::view::{Entry, View};
+use super::budgets::{self, BudgetSummary, BudgetVerdict, EvictionCheck, Refusal, check_eviction};
+use super::classify::{Disposition, UnevictableReason};
+use super::eviction::EvictionQueue;
+use super::view::{DrainView, PodEntry};
 use super::warnings::{self, Warning, grace_of};
 use super::waves::Wave;
 use crate::api::Reason;
@@ -30,9 +30,9 @@ pub struct DrainPlan {
     /// What stays.
     pub stays: Vec<StayingPod>,
     /// What would have to go and never does: with one of them the drain cannot end.
-    pub never: Vec<NeverPod>,
+    pub never: Vec<UnevictablePod>,
     /// The budgets that cover pods here, worst first.
-    pub budgets: Vec<BudgetLook>,
+    pub budgets: Vec<BudgetSummary>,
     /// Why the budgets of some pods are not known.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub unknown: Vec<String>,
@@ -89,7 +89,7 @@ pub struct StayingPod {
 /// A pod that never goes.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct NeverPod {
+pub struct UnevictablePod {
     /// Its namespace.
     pub namespace: String,
     /// Its name.
@@ -105,11 +105,11 @@ pub struct NeverPod {
 impl DrainPlan {
     /// The preview, from one look at the node.
     #[must_use]
-    pub fn of(view: &View<'_>, deadline_seconds: i64) -> Self {
-        let budgets = budgets::looks(view);
-        let never: Vec<NeverPod> = view.going().filter_map(|entry| never_of(entry, &budgets)).collect();
-        let stays = view.entries.iter().filter_map(|entry| match &entry.class {
-            Class::Stays(why) => Some(StayingPod {
+    pub fn of(view: &DrainView<'_>, deadline_seconds: i64) -> Self {
+        let budgets = budgets::summaries(view);
+        let never: Vec<UnevictablePod> = view.to_evict().filter_map(|entry| unevictable(entry, &budgets)).collect();
+        let stays = view.entries.iter().filter_map(|entry| match &entry.disposition {
+            Disposition::Stays(why) => Some(StayingPod {
                 namespace: entry.pod.metadata.namespace.clone(),
                 name: entry.pod.metadata.name.clone(),
                 why: why.to_string(),
@@ -118,10 +118,10 @@ impl DrainPlan {
         });
         let stays = stays.collect();
         let waves = waves_of(view, &budgets);
-        let mut unknown: Vec<String> = view.going().filter_map(|entry| entry.budgets_unknown.clone()).collect();
+        let mut unknown: Vec<String> = view.to_evict().filter_map(|entry| entry.budgets_unknown.clone()).collect();
         unknown.sort();
         unknown.dedup();
-        let blocked = budgets.iter().any(|one| matches!(one.verdict, Verdict::Permanent | Verdict::Now));
+        let blocked = budgets.iter().any(|one| matches!(one.verdict, BudgetVerdict::Permanent | BudgetVerdict::Now));
         let open = !(blocked || !never.is_empty() || !unknown.is_empty());
         Self {
             node: view.node.to_owned(),
@@ -143,31 +143,31 @@ impl DrainPlan {
     }
 
     /// Budgets with this verdict.
-    pub fn budgets_that_are(&self, verdict: Verdict) -> impl Iterator<Item = &BudgetLook> {
+    pub fn budgets_with(&self, verdict: BudgetVerdict) -> impl Iterator<Item = &BudgetSummary> {
         self.budgets.iter().filter(move |one| one.verdict == verdict)
     }
 }
 
 /// Why a pod never goes, its budgets included.
-fn never_of(entry: &Entry<'_>, budgets: &[BudgetLook]) -> Option<NeverPod> {
+fn unevictable(entry: &PodEntry<'_>, budgets: &[BudgetSummary]) -> Option<UnevictablePod> {
     let metadata = &entry.pod.metadata;
-    let (why, advice) = match (&entry.class, leave(entry)) {
-        (Class::Never(_), _) if entry.pod.is_ending() => return None,
-        (Class::Never(why), _) => (why.clone(), None),
-        (_, Leave::No(Refusal::TwoBudgets(names))) => (Never::TwoBudgets(names), None),
-        (_, Leave::No(_)) => {
+    let (why, advice) = match (&entry.disposition, check_eviction(entry)) {
+        (Disposition::Unevictable(_), _) if entry.pod.is_terminating() => return None,
+        (Disposition::Unevictable(why), _) => (why.clone(), None),
+        (_, EvictionCheck::Refused(Refusal::TwoBudgets(names))) => (UnevictableReason::TwoBudgets(names), None),
+        (_, EvictionCheck::Refused(_)) => {
             let budget = entry.budgets.first()?;
-            let look = budgets.iter().find(|one| {
-                one.verdict == Verdict::Permanent
+            let summary = budgets.iter().find(|one| {
+                one.verdict == BudgetVerdict::Permanent
                     && (one.namespace.as_str(), one.name.as_str())
                         == (budget.metadata.namespace.as_str(), budget.metadata.name.as_str())
             })?;
-            let why = format!("is kept by budget {}: {}", budget.metadata.full_name(), look.why);
-            (Never::Budget(why), Some(look.advice.clone()))
+            let why = format!("is kept by budget {}: {}", budget.metadata.full_name(), summary.why);
+            (UnevictableReason::Budget(why), Some(summary.advice.clone()))
         }
         _ => return None,
     };
-    Some(NeverPod {
+    Some(UnevictablePod {
         namespace: metadata.namespace.clone(),
         name: metadata.name.clone(),
         reason: why.reason(),
@@ -176,11 +176,11 @@ fn never_of(entry: &Entry<'_>, budgets: &[BudgetLook]) -> Option<NeverPod> {
     })
 }
 
-fn waves_of(view: &View<'_>, budgets: &[BudgetLook]) -> Vec<PlannedWave> {
-    let mut by_wave: BTreeMap<Wave, Vec<&Entry<'_>>> = BTreeMap::new();
-    for entry in view.going() {
-        if let Class::Goes(wave) = &entry.class
-            && never_of(entry, budgets).is_none()
+fn waves_of(view: &DrainView<'_>, budgets: &[BudgetSummary]) -> Vec<PlannedWave> {
+    let mut by_wave: BTreeMap<Wave, Vec<&PodEntry<'_>>> = BTreeMap::new();
+    for entry in view.to_evict() {
+        if let Disposition::Evict(wave) = &entry.disposition
+            && unevictable(entry, budgets).is_none()
         {
             by_wave.entry(*wave).or_default().push(entry);
         }
@@ -193,43 +193,43 @@ fn waves_of(view: &View<'_>, budgets: &[BudgetLook]) -> Vec<PlannedWave> {
     planned.collect()
 }
 
-fn planned(entry: &Entry<'_>) -> PlannedPod {
+fn planned(entry: &PodEntry<'_>) -> PlannedPod {
     let metadata = &entry.pod.metadata;
-    let (asked, held) = match leave(entry) {
-        Leave::Unasked | Leave::Unhealthy => (false, None),
-        Leave::Takes => (true, None),
-        Leave::No(why) => (true, Some(format!("{}: {}", why.lead(), why.detail()))),
+    let (uses_budget, held) = match check_eviction(entry) {
+        EvictionCheck::Unrestricted | EvictionCheck::Unhealthy => (false, None),
+        EvictionCheck::UsesBudget => (true, None),
+        EvictionCheck::Refused(why) => (true, Some(format!("{}: {}", why.summary(), why.detail()))),
     };
     PlannedPod {
         namespace: metadata.namespace.clone(),
         name: metadata.name.clone(),
         grace_seconds: grace_of(entry),
-        budget: entry.budgets.first().filter(|_| asked).map(|budget| budget.metadata.full_name()),
+        budget: entry.budgets.first().filter(|_| uses_budget).map(|budget| budget.metadata.full_name()),
         held,
     }
 }
 
 /// A wave takes as long as its slowest lane: each round of one waits for its pods to end and to be Ready elsewhere,
 /// the last one only for their end.
-fn estimate(entries: &[&Entry<'_>]) -> i64 {
-    let mut lanes: BTreeMap<&Lane, (i64, i64, i64)> = BTreeMap::new();
+fn estimate(entries: &[&PodEntry<'_>]) -> i64 {
+    let mut queues: BTreeMap<&EvictionQueue, (i64, i64, i64)> = BTreeMap::new();
     for entry in entries {
-        let takes = leave(entry) == Leave::Takes;
-        let at_once = match (&entry.lane, entry.budgets.first()) {
-            (Lane::Budget(_), Some(budget)) if takes => budget.disruptions_allowed.max(1),
-            (Lane::StatefulSet(_), _) if !entry.treatment.force => 1,
+        let takes = check_eviction(entry) == EvictionCheck::UsesBudget;
+        let at_once = match (&entry.queue, entry.budgets.first()) {
+            (EvictionQueue::Budget(_), Some(budget)) if takes => budget.disruptions_allowed.max(1),
+            (EvictionQueue::StatefulSet(_), _) if !entry.treatment.force => 1,
             _ => i64::MAX,
         };
-        let lane = lanes.entry(&entry.lane).or_insert((0, i64::MAX, 0));
-        lane.0 += i64::from(at_once != i64::MAX);
-        lane.1 = lane.1.min(at_once);
-        lane.2 = lane.2.max(grace_of(entry));
+        let queue = queues.entry(&entry.queue).or_insert((0, i64::MAX, 0));
+        queue.0 += i64::from(at_once != i64::MAX);
+        queue.1 = queue.1.min(at_once);
+        queue.2 = queue.2.max(grace_of(entry));
     }
     let of_lane = |&(counted, at_once, grace): &(i64, i64, i64)| {
         let rounds = if at_once == i64::MAX { 1 } else { ((counted - 1) / at_once + 1).max(1) };
         (rounds - 1).saturating_mul(grace.saturating_add(STARTUP_SECONDS)).saturating_add(grace)
     };
-    lanes.values().map(of_lane).max().unwrap_or_default()
+    queues.values().map(of_lane).max().unwrap_or_default()
 }
 
 #[cfg(test)]

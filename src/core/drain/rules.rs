@@ -6,19 +6,19 @@ use crate::facts::Pod;
 
 /// Who said what is done with a pod.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum SaidBy {
+pub enum TreatmentSource {
     /// Nobody: it is as any pod.
-    Nobody,
+    Default,
     /// A rule of the configuration, by its name.
     Rule(String),
     /// The pod's own label `cluster.x-k8s.io/drain`.
     Label,
 }
 
-impl std::fmt::Display for SaidBy {
+impl std::fmt::Display for TreatmentSource {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
-            Self::Nobody => f.write_str("nobody"),
+            Self::Default => f.write_str("nobody"),
             Self::Rule(name) => write!(f, "rule {name}"),
             Self::Label => write!(f, "label {}", names::LABEL_DRAIN),
         }
@@ -31,7 +31,7 @@ pub struct Treatment {
     /// Whether it is evicted.
     pub then: Then,
     /// Who said so.
-    pub said_by: SaidBy,
+    pub source: TreatmentSource,
     /// Lower ones go first.
     pub order: i32,
     /// Seconds to end in, where the configuration says.
@@ -45,16 +45,16 @@ impl Treatment {
     #[must_use]
     pub fn of(pod: &Pod, settings: &DrainSettings) -> Self {
         let rule = settings.rules.iter().find(|rule| selects(rule, pod));
-        let label = pod.metadata.labels.get(names::LABEL_DRAIN).and_then(|value| said(value));
-        let (then, said_by) = match (label, rule) {
-            (Some(then), _) => (then, SaidBy::Label),
-            (None, Some(rule)) => (rule.then, SaidBy::Rule(rule.name.clone())),
-            (None, None) => (Then::Evict, SaidBy::Nobody),
+        let label = pod.metadata.labels.get(names::LABEL_DRAIN).and_then(|value| parse_drain_label(value));
+        let (then, source) = match (label, rule) {
+            (Some(then), _) => (then, TreatmentSource::Label),
+            (None, Some(rule)) => (rule.then, TreatmentSource::Rule(rule.name.clone())),
+            (None, None) => (Then::Evict, TreatmentSource::Default),
         };
         let annotated = pod.metadata.annotations.get(names::ANNOTATION_EVICT).is_some_and(|value| value == "true");
         Self {
             then,
-            said_by,
+            source,
             order: rule.map_or(0, |rule| rule.order),
             grace_seconds: rule.and_then(|rule| rule.grace_seconds),
             force: annotated || rule.is_some_and(|rule| rule.force),
@@ -68,7 +68,7 @@ fn selects(rule: &DrainRule, pod: &Pod) -> bool {
 }
 
 /// Cluster API's two words, in any case; another value says nothing (its own reading).
-fn said(value: &str) -> Option<Then> {
+fn parse_drain_label(value: &str) -> Option<Then> {
     if value.eq_ignore_ascii_case("skip") {
         Some(Then::Skip)
     } else if value.eq_ignore_ascii_case("wait-completed") {
@@ -86,7 +86,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_rule_counts_and_the_label_counts_more() {
+    fn first_rule_applies_and_the_label_overrides_it() {
         let settings = settings(
             "[[drain.rules]]\nname = \"builds\"\nnamespaces = [\"shop\"]\npods = \"app=build\"\nthen = \"wait-for-completion\"\n\
              [[drain.rules]]\nname = \"last\"\npods = \"app in (build,store)\"\norder = 9\ngrace_seconds = 5\nforce = true\n",
@@ -107,21 +107,21 @@ mod tests {
             ),
             ("another label", json!({"cluster.x-k8s.io/drain": "later"}), "evict nobody 0 None false"),
         ];
-        for (row, labels, wanted) in rows {
+        for (row, labels, expected) in rows {
             let found = Treatment::of(&pod("web-0", json!({"metadata": {"labels": labels}})), &settings.drain);
-            let told =
-                format!("{} {} {} {:?} {}", found.then, found.said_by, found.order, found.grace_seconds, found.force);
-            assert_eq!(told, wanted, "{row}");
+            let actual =
+                format!("{} {} {} {:?} {}", found.then, found.source, found.order, found.grace_seconds, found.force);
+            assert_eq!(actual, expected, "{row}");
         }
         let elsewhere = pod("web-0", json!({"metadata": {"namespace": "ci", "labels": {"app": "build"}}}));
-        assert_eq!(Treatment::of(&elsewhere, &settings.drain).said_by, SaidBy::Rule("last".to_owned()));
+        assert_eq!(Treatment::of(&elsewhere, &settings.drain).source, TreatmentSource::Rule("last".to_owned()));
     }
 
     #[test]
-    fn only_the_word_true_lets_a_bare_pod_go() {
-        for (value, wanted) in [("true", true), ("True", false), ("yes", false), ("", false)] {
+    fn evict_annotation_must_be_exactly_true() {
+        for (value, expected) in [("true", true), ("True", false), ("yes", false), ("", false)] {
             let found = pod("web-0", json!({"metadata": {"annotations": {"maint.dev/evict": value}}}));
-            assert_eq!(Treatment::of(&found, &DrainSettings::default()).force, wanted, "{value}");
+            assert_eq!(Treatment::of(&found, &DrainSettings::default()).force, expected, "{value}");
         }
     }
 }

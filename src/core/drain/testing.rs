@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::view::{Question, View};
+use super::view::{DrainInput, DrainView};
 use crate::api::Action;
 use crate::config::Settings;
 use crate::facts::{
@@ -57,7 +57,7 @@ pub(super) fn pod(name: &str, over: Value) -> Pod {
 }
 
 /// One of a StatefulSet.
-pub(super) fn of_set(set: &str, ordinal: usize) -> Value {
+pub(super) fn stateful_pod(set: &str, ordinal: usize) -> Value {
     pod_document(
         &format!("{set}-{ordinal}"),
         json!({"metadata": {"labels": {"app": set}, "ownerReferences": [{"apiVersion": "apps/v1", "kind": "StatefulSet",
@@ -133,8 +133,13 @@ pub(super) fn workload(name: &str, replicas: i64, ready: i64) -> Value {
 }
 
 /// Asks a question of a look at the node.
-pub(super) fn look<T>(facts: &Facts, settings: &Settings, at: Timestamp, ask: impl FnOnce(&View<'_>) -> T) -> T {
-    let question = Question { node: NODE, settings, action: Some(Action::Pod), now: at };
-    let view = View::of(facts, &question, |_| false).unwrap_or_else(|why| panic!("{why}"));
-    ask(&view)
+pub(super) fn with_view<T>(
+    facts: &Facts,
+    settings: &Settings,
+    at: Timestamp,
+    inspect: impl FnOnce(&DrainView<'_>) -> T,
+) -> T {
+    let input = DrainInput { node: NODE, settings, action: Some(Action::Pod), now: at };
+    let view = DrainView::of(facts, &input, |_| false).unwrap_or_else(|why| panic!("{why}"));
+    inspect(&view)
 }

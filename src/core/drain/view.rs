@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::answer::Lane;
-use super::classify::{Class, DaemonSets, classify};
+use super::classify::{DaemonSets, Disposition, classify};
+use super::eviction::EvictionQueue;
 use super::operator::Operator;
 use super::rules::Treatment;
 use super::waves::Wave;
@@ -17,7 +17,7 @@ use crate::facts::{
 
 /// What is asked about.
 #[derive(Debug, Clone, Copy)]
-pub struct Question<'a> {
+pub struct DrainInput<'a> {
     /// The node.
     pub node: &'a str,
     /// The settings.
@@ -30,20 +30,20 @@ pub struct Question<'a> {
 
 /// One look at a node.
 #[derive(Debug, Clone)]
-pub struct View<'a> {
+pub struct DrainView<'a> {
     /// The node.
     pub node: &'a str,
     /// Its pods in the order in which they go.
-    pub entries: Vec<Entry<'a>>,
+    pub entries: Vec<PodEntry<'a>>,
     /// When the pods were asked for.
     pub pods_at: Timestamp,
     /// When the budgets were asked for; none where they are not known.
     pub budgets_at: Option<Timestamp>,
     /// Its kubelet is known to be silent: condition Ready is not True.
-    pub kubelet_silent: bool,
+    pub kubelet_unresponsive: bool,
     /// The node of another run whose drain began before: of a StatefulSet without a budget its pods go first, since the
     /// set's status does not show at once that one of them goes.
-    pub sets_after: Option<String>,
+    pub earlier_drain: Option<String>,
     pub(super) workloads: Workloads<'a>,
     /// Pods that no node was found for, of any controller; none where that is not known.
     unscheduled: Vec<&'a Pod>,
@@ -51,11 +51,11 @@ pub struct View<'a> {
 
 /// One pod and what becomes of it.
 #[derive(Debug, Clone)]
-pub struct Entry<'a> {
+pub struct PodEntry<'a> {
     /// The pod.
     pub pod: &'a Pod,
     /// What becomes of it, its budgets apart.
-    pub class: Class,
+    pub disposition: Disposition,
     /// What was said about it.
     pub treatment: Treatment,
     /// The budgets that cover it.
@@ -63,16 +63,16 @@ pub struct Entry<'a> {
     /// Why that is not all that is to be known of its budgets.
     pub budgets_unknown: Option<String>,
     /// What its eviction competes for.
-    pub lane: Lane,
+    pub queue: EvictionQueue,
     /// Whose pod it is.
     pub operator: Option<Operator>,
 }
 
-impl Entry<'_> {
+impl PodEntry<'_> {
     /// The wave in which it goes; none where it does not go by itself.
     pub(super) const fn wave(&self) -> Option<Wave> {
-        match self.class {
-            Class::Goes(wave) => Some(wave),
+        match self.disposition {
+            Disposition::Evict(wave) => Some(wave),
             _ => None,
         }
     }
@@ -87,13 +87,13 @@ pub(super) struct Workloads<'a> {
 }
 
 /// What is known of the StatefulSet of a pod.
-pub(super) enum SetOf<'a> {
+pub(super) enum StatefulSetLookup<'a> {
     /// They could not be read.
     Unknown,
     /// It is not there any more.
     Deleted,
     /// Here it is.
-    There(&'a StatefulSet),
+    Found(&'a StatefulSet),
 }
 
 /// A list that was read and is not too old, and when it was asked for.
@@ -134,13 +134,13 @@ impl<'a> Workloads<'a> {
     }
 
     /// The StatefulSet of a pod.
-    pub(super) fn stateful_set(&self, pod: &Pod) -> SetOf<'a> {
-        let Some(sets) = &self.stateful_sets else { return SetOf::Unknown };
+    pub(super) fn stateful_set(&self, pod: &Pod) -> StatefulSetLookup<'a> {
+        let Some(sets) = &self.stateful_sets else { return StatefulSetLookup::Unknown };
         // OpenKruise and others have StatefulSets of their own, which were not asked for.
-        let ours = pod.controller.as_ref().filter(|owner| owner.group() == "apps");
-        let Some(owner) = ours else { return SetOf::Unknown };
+        let built_in = pod.controller.as_ref().filter(|owner| owner.group() == "apps");
+        let Some(owner) = built_in else { return StatefulSetLookup::Unknown };
         let found = sets.get(owner.uid.as_str()).copied();
-        found.map_or(SetOf::Deleted, SetOf::There)
+        found.map_or(StatefulSetLookup::Deleted, StatefulSetLookup::Found)
     }
 
     /// How many pods its controller wants, where that is known.
@@ -158,7 +158,7 @@ impl<'a> Workloads<'a> {
 struct Budgets<'a> {
     good: Vec<&'a PodDisruptionBudget>,
     /// Namespaces with a budget that could not be understood, and what is wrong with it.
-    odd: BTreeMap<String, String>,
+    malformed: BTreeMap<String, String>,
     unknown: Option<String>,
     at: Option<Timestamp>,
 }
@@ -166,7 +166,7 @@ struct Budgets<'a> {
 impl<'a> Budgets<'a> {
     fn of(facts: &'a Facts, now: Timestamp) -> Self {
         let listed = &facts.pod_disruption_budgets;
-        let mut budgets = Self { good: Vec::new(), odd: BTreeMap::new(), unknown: None, at: None };
+        let mut budgets = Self { good: Vec::new(), malformed: BTreeMap::new(), unknown: None, at: None };
         match current(listed, now, PodDisruptionBudget::SPEC.max_age_seconds) {
             Err(why) => budgets.unknown = Some(format!("PodDisruptionBudgets could not be read: {why}")),
             Ok((items, at)) => {
@@ -177,7 +177,9 @@ impl<'a> Budgets<'a> {
                         Item::Malformed(bad) => {
                             let place = bad.object.split_once(' ').and_then(|(_, name)| name.split_once('/'));
                             match place {
-                                Some((namespace, _)) => drop(budgets.odd.insert(namespace.to_owned(), bad.to_string())),
+                                Some((namespace, _)) => {
+                                    drop(budgets.malformed.insert(namespace.to_owned(), bad.to_string()))
+                                }
                                 None => budgets.unknown = Some(bad.to_string()),
                             }
                         }
@@ -190,58 +192,58 @@ impl<'a> Budgets<'a> {
 
     fn covering(&self, pod: &Pod) -> (Vec<&'a PodDisruptionBudget>, Option<String>) {
         let found = self.good.iter().copied().filter(|budget| budget.covers(&pod.metadata)).collect();
-        let unknown = self.unknown.clone().or_else(|| self.odd.get(&pod.metadata.namespace).cloned());
+        let unknown = self.unknown.clone().or_else(|| self.malformed.get(&pod.metadata.namespace).cloned());
         (found, unknown)
     }
 }
 
 /// What an eviction competes for. Names stand in where a dump has no uids.
-fn lane_of(pod: &Pod, budgets: &[&PodDisruptionBudget]) -> Lane {
+fn queue_of(pod: &Pod, budgets: &[&PodDisruptionBudget]) -> EvictionQueue {
     let or_name = |uid: &str, namespace: &str, name: &str| {
         if uid.is_empty() { format!("{namespace}/{name}") } else { uid.to_owned() }
     };
     let metadata = &pod.metadata;
     if let Some(budget) = budgets.first() {
-        return Lane::Budget(or_name(&budget.metadata.uid, &budget.metadata.namespace, &budget.metadata.name));
+        return EvictionQueue::Budget(or_name(&budget.metadata.uid, &budget.metadata.namespace, &budget.metadata.name));
     }
     match &pod.controller {
         Some(owner) if owner.kind == "StatefulSet" => {
-            Lane::StatefulSet(or_name(&owner.uid, &metadata.namespace, &owner.name))
+            EvictionQueue::StatefulSet(or_name(&owner.uid, &metadata.namespace, &owner.name))
         }
-        _ => Lane::Pod(or_name(&metadata.uid, &metadata.namespace, &metadata.name)),
+        _ => EvictionQueue::Pod(or_name(&metadata.uid, &metadata.namespace, &metadata.name)),
     }
 }
 
-impl<'a> View<'a> {
+impl<'a> DrainView<'a> {
     /// Looks at a node's pods. Those of `leave_out` are none of the drain's business.
     ///
     /// # Errors
     /// If the pods could not be read, or one of them could not be understood: then nothing is decided.
-    pub fn of(facts: &'a Facts, question: &Question<'a>, leave_out: impl Fn(&Pod) -> bool) -> Result<Self, String> {
-        let now = question.now;
+    pub fn of(facts: &'a Facts, input: &DrainInput<'a>, leave_out: impl Fn(&Pod) -> bool) -> Result<Self, String> {
+        let now = input.now;
         let (items, pods_at) = current(&facts.target_pods, now, Pod::ON_TARGET.max_age_seconds)
             .map_err(|why| format!("the node's pods could not be read: {why}"))?;
         let budgets = Budgets::of(facts, now);
         let daemon_sets = DaemonSets::of(&facts.daemon_sets);
-        let by_kured = question.action == Some(Action::Kured);
+        let by_kured = input.action == Some(Action::Kured);
         let mut entries = Vec::new();
         for item in items {
             let pod = match item {
                 Item::Good(pod) => pod,
                 Item::Malformed(bad) => return Err(bad.to_string()),
             };
-            if pod.node_name.as_deref() != Some(question.node) || leave_out(pod) {
+            if pod.node_name.as_deref() != Some(input.node) || leave_out(pod) {
                 continue;
             }
-            let treatment = Treatment::of(pod, &question.settings.drain);
-            let class = classify(pod, &treatment, &daemon_sets, &question.settings.namespace, by_kured);
+            let treatment = Treatment::of(pod, &input.settings.drain);
+            let disposition = classify(pod, &treatment, &daemon_sets, &input.settings.namespace, by_kured);
             let (covering, budgets_unknown) = budgets.covering(pod);
-            let (lane, operator) = (lane_of(pod, &covering), Operator::of_pod(pod));
-            entries.push(Entry { pod, class, treatment, budgets: covering, budgets_unknown, lane, operator });
+            let (queue, operator) = (queue_of(pod, &covering), Operator::of_pod(pod));
+            entries.push(PodEntry { pod, disposition, treatment, budgets: covering, budgets_unknown, queue, operator });
         }
-        entries.sort_by(|a, b| place(a).cmp(&place(b)));
+        entries.sort_by(|a, b| sort_key(a).cmp(&sort_key(b)));
         let silent = |node: &Node| node.condition("Ready").is_none_or(|ready| ready.status != TriState::True);
-        let kubelet_silent = facts.nodes.good().find(|node| node.metadata.name == question.node).is_some_and(silent);
+        let kubelet_unresponsive = facts.nodes.good().find(|node| node.metadata.name == input.node).is_some_and(silent);
         let workloads = Workloads::of(facts, now);
         let unscheduled = current(&facts.unscheduled_pods, now, Pod::UNSCHEDULED.max_age_seconds).map_or_else(
             // It explains and decides nothing: what is held is held without it too.
@@ -250,12 +252,12 @@ impl<'a> View<'a> {
         );
         let budgets_at = budgets.at;
         Ok(Self {
-            node: question.node,
+            node: input.node,
             entries,
             pods_at,
             budgets_at,
-            kubelet_silent,
-            sets_after: None,
+            kubelet_unresponsive,
+            earlier_drain: None,
             workloads,
             unscheduled,
         })
@@ -270,12 +272,12 @@ impl<'a> View<'a> {
     }
 
     /// The pods that have to leave, also those that never will, in the order in which they go.
-    pub fn going(&self) -> impl Iterator<Item = &Entry<'a>> {
-        self.entries.iter().filter(|entry| !matches!(entry.class, Class::Stays(_)))
+    pub fn to_evict(&self) -> impl Iterator<Item = &PodEntry<'a>> {
+        self.entries.iter().filter(|entry| !matches!(entry.disposition, Disposition::Stays(_)))
     }
 }
 
 /// The order in which pods go: by wave, within it by ascending priority, then by name.
-fn place<'e>(entry: &'e Entry<'_>) -> (Option<Wave>, i64, &'e str, &'e str) {
+fn sort_key<'e>(entry: &'e PodEntry<'_>) -> (Option<Wave>, i64, &'e str, &'e str) {
     (entry.wave(), entry.pod.priority, &entry.pod.metadata.namespace, &entry.pod.metadata.name)
 }

@@ -3,12 +3,12 @@
 use jiff::Timestamp;
 
 use super::budgets::Refusal;
-use super::classify::Never;
+use super::classify::UnevictableReason;
 use super::waves::Wave;
 
 /// A pod that has to go and is not gone.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Waiting {
+pub struct WaitingPod {
     /// Its namespace.
     pub namespace: String,
     /// Its name.
@@ -16,12 +16,12 @@ pub struct Waiting {
     /// Its uid.
     pub uid: String,
     /// Why.
-    pub why: Wait,
+    pub why: WaitReason,
 }
 
 /// What holds a pod until a replacement has a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum HeldBy {
+pub enum BlockedBy {
     /// Its budget, by `namespace/name`.
     Budget(String),
     /// Its StatefulSet, by name.
@@ -30,9 +30,9 @@ pub enum HeldBy {
 
 /// Why a pod is still there.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Wait {
+pub enum WaitReason {
     /// It is ending.
-    Ending {
+    Terminating {
         /// When its time is over.
         due: Timestamp,
         /// Its finalizers, once its time is over: until then they keep nobody waiting.
@@ -45,21 +45,21 @@ pub enum Wait {
         /// Its finalizers.
         finalizers: Vec<String>,
         /// The node's kubelet is silent: nobody ends it.
-        kubelet_silent: bool,
+        kubelet_unresponsive: bool,
     },
     /// Its eviction is on its way to the API.
-    OnItsWay,
+    InFlight,
     /// Its eviction was accepted, and the list does not show it yet.
     Accepted,
     /// It is evicted in this step.
-    Asked,
+    Evicting,
     /// Another wave comes first.
     Wave {
         /// The wave whose turn it is.
         first: Wave,
     },
     /// It is not evicted.
-    Never(Never),
+    Unevictable(UnevictableReason),
     /// It is left to finish by itself.
     Completion,
     /// Its budget.
@@ -83,14 +83,14 @@ pub enum Wait {
     /// A replacement of its workload cannot be scheduled: neither its budget nor its StatefulSet lets it go until one is.
     Unscheduled {
         /// What holds it until then.
-        held_by: HeldBy,
+        blocked_by: BlockedBy,
         /// Name of the replacement.
         replacement: String,
         /// What the scheduler says.
         message: String,
     },
     /// It took the place of others that were evicted, on the node again.
-    Back {
+    Rescheduled {
         /// How many those were.
         times: u32,
         /// It tolerates the cordon; otherwise it is bound to the node past the scheduler.
@@ -113,67 +113,70 @@ pub enum Wait {
     /// The API said something else that is no success.
     Failed {
         /// What it said, in short.
-        lead: String,
+        summary: String,
         /// In its words.
         message: String,
         /// When it is asked again.
         until: Timestamp,
     },
     /// As many evictions as go at a time are before it.
-    Turn,
+    Queued,
 }
 
-impl Wait {
+impl WaitReason {
     /// Nothing but a budget holds it: the next wave need not wait for it.
     #[must_use]
     pub const fn is_budget(&self) -> bool {
         matches!(self, Self::Budget(refusal) if !matches!(refusal, Refusal::TwoBudgets(_) | Refusal::Unknown(_)))
-            || matches!(self, Self::Refused { .. } | Self::Unscheduled { held_by: HeldBy::Budget(_), .. })
+            || matches!(self, Self::Refused { .. } | Self::Unscheduled { blocked_by: BlockedBy::Budget(_), .. })
     }
 
     /// It may go when a budget changes.
     #[must_use]
-    pub const fn is_parked(&self) -> bool {
-        matches!(self, Self::Budget(_) | Self::Refused { .. } | Self::Unscheduled { held_by: HeldBy::Budget(_), .. })
+    pub const fn depends_on_budget(&self) -> bool {
+        matches!(
+            self,
+            Self::Budget(_) | Self::Refused { .. } | Self::Unscheduled { blocked_by: BlockedBy::Budget(_), .. }
+        )
     }
 
     /// It is on its way out, as far as is known.
     #[must_use]
     pub const fn is_leaving(&self) -> bool {
-        self.is_asked() || matches!(self, Self::Ending { .. } | Self::Stuck { .. })
+        self.is_evicting() || matches!(self, Self::Terminating { .. } | Self::Stuck { .. })
     }
 
     /// It is asked to go, and the list does not show what came of it.
     #[must_use]
-    pub const fn is_asked(&self) -> bool {
-        matches!(self, Self::Asked | Self::OnItsWay | Self::Accepted)
+    pub const fn is_evicting(&self) -> bool {
+        matches!(self, Self::Evicting | Self::InFlight | Self::Accepted)
     }
 
     /// The part that stays the same while it waits for the same thing.
     #[must_use]
-    pub fn lead(&self) -> String {
+    pub fn summary(&self) -> String {
         match self {
-            Self::Ending { due, .. } => format!("is ending, due {due}"),
+            Self::Terminating { due, .. } => format!("is ending, due {due}"),
             Self::Stuck { due, .. } => format!("is stuck: it should have ended by {due}"),
-            Self::OnItsWay | Self::Asked => "is asked to go".to_owned(),
+            Self::InFlight | Self::Evicting => "is asked to go".to_owned(),
             Self::Accepted => "was asked to go".to_owned(),
             Self::Wave { first } => format!("waits for the pods before it ({first})"),
-            Self::Never(why) => format!("is not evicted: it {why}"),
+            Self::Unevictable(why) => format!("is not evicted: it {why}"),
             Self::Completion => "is left to finish by itself".to_owned(),
-            Self::Budget(refusal) => refusal.lead(),
+            Self::Budget(refusal) => refusal.summary(),
             Self::Refused { budget: Some(budget), .. } => format!("was refused by budget {budget}"),
             Self::Refused { budget: None, .. } => "was refused by its budget".to_owned(),
             Self::StatefulSet { name, .. } => format!("waits for StatefulSet {name}"),
-            Self::Unscheduled { held_by: HeldBy::Budget(name), .. } => format!("is blocked by budget {name}"),
-            Self::Unscheduled { held_by: HeldBy::StatefulSet(name), .. } => {
+            Self::Unscheduled { blocked_by: BlockedBy::Budget(name), .. } => format!("is blocked by budget {name}"),
+            Self::Unscheduled { blocked_by: BlockedBy::StatefulSet(name), .. } => {
                 format!("is blocked by StatefulSet {name}")
             }
-            Self::Back { .. } => "is on the node again after its eviction".to_owned(),
+            Self::Rescheduled { .. } => "is on the node again after its eviction".to_owned(),
             Self::Database { first } => format!("waits for database cluster {first}"),
             Self::Throttled { .. } => "waits: the API server asks for less".to_owned(),
             Self::NamespaceTerminating => "waits for the deletion of its namespace".to_owned(),
-            Self::Failed { lead, .. } => lead.clone(),
-            Self::Turn => "waits for its turn".to_owned(),
+            Self::Failed { summary, .. } => summary.clone(),
+            Self::Queued => "waits for its turn".to_owned(),
         }
     }
 
@@ -182,22 +185,22 @@ impl Wait {
     pub fn detail(&self) -> String {
         let of = |finalizers: &[String]| format!("it has the finalizers {}", finalizers.join(", "));
         match self {
-            Self::Ending { finalizers, .. } if !finalizers.is_empty() => of(finalizers),
-            Self::Stuck { finalizers, kubelet_silent, .. } => {
-                let mut told = Vec::new();
+            Self::Terminating { finalizers, .. } if !finalizers.is_empty() => of(finalizers),
+            Self::Stuck { finalizers, kubelet_unresponsive, .. } => {
+                let mut causes = Vec::new();
                 if !finalizers.is_empty() {
-                    told.push(of(finalizers));
+                    causes.push(of(finalizers));
                 }
-                if *kubelet_silent {
-                    told.push(
+                if *kubelet_unresponsive {
+                    causes.push(
                         "the node's kubelet is silent: nothing ends it, and whether it still runs is not known"
                             .to_owned(),
                     );
                 }
-                if told.is_empty() {
-                    told.push("its containers do not end, or their volumes are not unmounted".to_owned());
+                if causes.is_empty() {
+                    causes.push("its containers do not end, or their volumes are not unmounted".to_owned());
                 }
-                told.join(", and ")
+                causes.join(", and ")
             }
             Self::Budget(refusal) => refusal.detail(),
             Self::Refused { message, .. } | Self::Failed { message, .. } => message.trim_end_matches('.').to_owned(),
@@ -205,7 +208,7 @@ impl Wait {
             Self::Unscheduled { replacement, message, .. } => {
                 format!("its replacement {replacement} cannot be scheduled: {}", message.trim_end_matches('.'))
             }
-            Self::Back { times, tolerates_cordon, .. } => {
+            Self::Rescheduled { times, tolerates_cordon, .. } => {
                 let count = if *times == 1 { "once".to_owned() } else { format!("{times} times") };
                 let why = if *tolerates_cordon {
                     "it tolerates the cordon: take that toleration away, scale it down, or leave it here by a rule"
@@ -224,21 +227,21 @@ impl Wait {
         match self {
             Self::Refused { until, .. }
             | Self::Throttled { until }
-            | Self::Back { until, .. }
+            | Self::Rescheduled { until, .. }
             | Self::Failed { until, .. } => Some(*until),
             _ => None,
         }
     }
 }
 
-impl std::fmt::Display for Wait {
+impl std::fmt::Display for WaitReason {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        let (lead, detail) = (self.lead(), self.detail());
-        if detail.is_empty() { f.write_str(&lead) } else { write!(f, "{lead}: {detail}") }
+        let (summary, detail) = (self.summary(), self.detail());
+        if detail.is_empty() { f.write_str(&summary) } else { write!(f, "{summary}: {detail}") }
     }
 }
 
-impl Waiting {
+impl WaitingPod {
     /// `namespace/name`
     #[must_use]
     pub fn full_name(&self) -> String {

@@ -4,11 +4,11 @@ use std::collections::BTreeMap;
 
 use serde::Serialize;
 
-use super::answer::Lane;
-use super::classify::{Class, Stay};
+use super::classify::{Disposition, StayReason};
+use super::eviction::EvictionQueue;
 use super::operator::{database_cluster, is_primary};
-use super::rules::{SaidBy, Treatment};
-use super::view::{Entry, View};
+use super::rules::{Treatment, TreatmentSource};
+use super::view::{DrainView, PodEntry};
 use crate::config::Then;
 use crate::facts::Pod;
 
@@ -65,32 +65,33 @@ impl Warning {
 }
 
 /// All warnings about a node, by kind, then by object.
-pub(super) fn warnings(view: &View<'_>, deadline_seconds: i64) -> Vec<Warning> {
-    let mut found: Vec<Warning> = view.going().flat_map(|entry| of_pod(entry, view, deadline_seconds)).collect();
-    found.extend(of_workloads(view));
-    found.extend(of_the_kubelet(view));
-    found.extend(of_daemon_sets(view));
+pub(super) fn warnings(view: &DrainView<'_>, deadline_seconds: i64) -> Vec<Warning> {
+    let mut found: Vec<Warning> =
+        view.to_evict().flat_map(|entry| pod_warnings(entry, view, deadline_seconds)).collect();
+    found.extend(workload_warnings(view));
+    found.extend(kubelet_warning(view));
+    found.extend(daemon_set_warnings(view));
     found.sort_by(|a, b| (a.kind, &a.object).cmp(&(b.kind, &b.object)));
     found
 }
 
 /// How long a pod may take to end.
-pub(super) fn grace_of(entry: &Entry<'_>) -> i64 {
+pub(super) fn grace_of(entry: &PodEntry<'_>) -> i64 {
     let pod = entry.pod;
     pod.deletion_grace_seconds.or(entry.treatment.grace_seconds).unwrap_or(pod.grace_seconds)
 }
 
-fn of_pod(entry: &Entry<'_>, view: &View<'_>, deadline_seconds: i64) -> Vec<Warning> {
+fn pod_warnings(entry: &PodEntry<'_>, view: &DrainView<'_>, deadline_seconds: i64) -> Vec<Warning> {
     let node = view.node;
-    let one_by_one = matches!(entry.lane, Lane::StatefulSet(_)) && !entry.treatment.force;
+    let one_by_one = matches!(entry.queue, EvictionQueue::StatefulSet(_)) && !entry.treatment.force;
     let others_of_its_set =
-        view.going().filter(|other| one_by_one && other.lane == entry.lane).count().saturating_sub(1);
+        view.to_evict().filter(|other| one_by_one && other.queue == entry.queue).count().saturating_sub(1);
     let pod = entry.pod;
     let mut found = Vec::new();
     let mut warn = |kind, message: String| {
         found.push(Warning::new(kind, pod.metadata.full_name(), message));
     };
-    if !pod.place.pinned_to.is_empty() && pod.place.pinned_to.iter().all(|name| name == node) {
+    if !pod.placement.pinned_to.is_empty() && pod.placement.pinned_to.iter().all(|name| name == node) {
         let waits = if others_of_its_set > 0 {
             format!(
                 "; until then no other pod of its StatefulSet is let go, so that the drain reaches its limit with {} more of it here",
@@ -101,9 +102,9 @@ fn of_pod(entry: &Entry<'_>, view: &View<'_>, deadline_seconds: i64) -> Vec<Warn
         };
         warn(WarningKind::Pinned, format!("may run on this node only: it comes back with the node{waits}"));
     }
-    if !pod.place.empty_dirs.is_empty() {
+    if !pod.placement.empty_dirs.is_empty() {
         let names: Vec<String> = pod
-            .place
+            .placement
             .empty_dirs
             .iter()
             .map(|dir| if dir.in_memory { format!("{} (in memory)", dir.name) } else { dir.name.clone() })
@@ -122,7 +123,7 @@ fn of_pod(entry: &Entry<'_>, view: &View<'_>, deadline_seconds: i64) -> Vec<Warn
     if !pod.finalizers.is_empty() {
         warn(WarningKind::Finalizers, format!("is gone only once its finalizers are: {}", pod.finalizers.join(", ")));
     }
-    if pod.place.tolerates_cordon {
+    if pod.placement.tolerates_cordon {
         warn(WarningKind::ToleratesCordon, "tolerates the cordon and may be put on this node again".to_owned());
     }
     if is_primary(pod)
@@ -139,15 +140,15 @@ fn of_pod(entry: &Entry<'_>, view: &View<'_>, deadline_seconds: i64) -> Vec<Warn
         warn(WarningKind::PrimaryMoves, format!("{what}; {until}"));
     }
     if entry.treatment.then == Then::WaitForCompletion {
-        let by = &entry.treatment.said_by;
+        let by = &entry.treatment.source;
         warn(WarningKind::WaitsForCompletion, format!("is left to finish ({by}), for {deadline_seconds} s at most"));
     }
     found
 }
 
 /// No pod is forced or left out for it: whether its containers have ended is what nobody knows.
-fn of_the_kubelet(view: &View<'_>) -> Option<Warning> {
-    let going = view.going().count();
+fn kubelet_warning(view: &DrainView<'_>) -> Option<Warning> {
+    let going = view.to_evict().count();
     let message = || {
         format!(
             "is not Ready: its kubelet ends none of the {going} to evict, so that the drain reaches its limit and is put back; \
@@ -156,17 +157,17 @@ fn of_the_kubelet(view: &View<'_>) -> Option<Warning> {
         )
     };
     let object = format!("Node {}", view.node);
-    (view.kubelet_silent && going > 0).then(|| Warning::new(WarningKind::KubeletSilent, object, message()))
+    (view.kubelet_unresponsive && going > 0).then(|| Warning::new(WarningKind::KubeletSilent, object, message()))
 }
 
 /// A rule that would move a DaemonSet's pod is told to be without effect: the controller lets its pods tolerate every cordon
 /// (`AddOrUpdateDaemonPodTolerations`, Kubernetes), so that a wave of them would never be empty.
-fn of_daemon_sets(view: &View<'_>) -> Vec<Warning> {
-    let told = |entry: &Entry<'_>| {
-        let Treatment { then, said_by, order, grace_seconds, force } = &entry.treatment;
+fn daemon_set_warnings(view: &DrainView<'_>) -> Vec<Warning> {
+    let describe = |entry: &PodEntry<'_>| {
+        let Treatment { then, source, order, grace_seconds, force } = &entry.treatment;
         let moves = *then == Then::WaitForCompletion || *order != 0 || grace_seconds.is_some() || *force;
-        let SaidBy::Rule(rule) = said_by else { return None };
-        if entry.class != Class::Stays(Stay::DaemonSet) || *then == Then::Skip || !moves {
+        let TreatmentSource::Rule(rule) = source else { return None };
+        if entry.disposition != Disposition::Stays(StayReason::DaemonSet) || *then == Then::Skip || !moves {
             return None;
         }
         let object = entry.pod.metadata.full_name();
@@ -177,12 +178,12 @@ fn of_daemon_sets(view: &View<'_>) -> Vec<Warning> {
                       shutdownGracePeriodByPodPriority in its configuration";
         Some(Warning { remedy: remedy.to_owned(), ..Warning::new(WarningKind::DaemonSetStays, object, message) })
     };
-    view.entries.iter().filter_map(told).collect()
+    view.entries.iter().filter_map(describe).collect()
 }
 
 /// What keeps a workload of one replica up meanwhile. maint scales nothing by itself. A StatefulSet's second pod is another
 /// member and no replacement, so that there is nothing to say of one.
-fn second_replica(pod: &Pod) -> Option<String> {
+fn scale_up_remedy(pod: &Pod) -> Option<String> {
     let owner = pod.controller.as_ref().filter(|owner| owner.kind == "ReplicaSet")?;
     let hash = pod.metadata.labels.get("pod-template-hash");
     let of_deployment = hash.and_then(|hash| owner.name.strip_suffix(hash.as_str())?.strip_suffix('-'));
@@ -191,9 +192,9 @@ fn second_replica(pod: &Pod) -> Option<String> {
     Some(format!("to keep it up, start a second one first: kubectl -n {namespace} scale {kind} {name} --replicas=2"))
 }
 
-fn of_workloads(view: &View<'_>) -> Vec<Warning> {
+fn workload_warnings(view: &DrainView<'_>) -> Vec<Warning> {
     let mut here: BTreeMap<(String, String), (&Pod, i64)> = BTreeMap::new();
-    for entry in view.going() {
+    for entry in view.to_evict() {
         let Some(owner) = &entry.pod.controller else { continue };
         let name = format!("{} {}/{}", owner.kind, entry.pod.metadata.namespace, owner.name);
         here.entry((name, owner.uid.clone())).or_insert((entry.pod, 0)).1 += 1;
@@ -203,7 +204,7 @@ fn of_workloads(view: &View<'_>) -> Vec<Warning> {
         let Some(replicas) = view.workloads.replicas(pod) else { continue };
         if replicas == 1 {
             let message = "has one replica: it is away until that runs elsewhere".to_owned();
-            let remedy = second_replica(pod).unwrap_or_default();
+            let remedy = scale_up_remedy(pod).unwrap_or_default();
             found.push(Warning { remedy, ..Warning::new(WarningKind::SingleReplica, object, message) });
         } else if count >= replicas && replicas > 1 {
             let message = format!("has all {replicas} replicas on this node");
@@ -218,53 +219,55 @@ mod tests {
     use serde_json::{Value, json};
 
     use super::super::DrainPlan;
-    use super::super::testing::{Cluster, budget_document, look, now, of_set, pod_document, settings, workload};
+    use super::super::testing::{
+        Cluster, budget_document, now, pod_document, settings, stateful_pod, with_view, workload,
+    };
     use super::*;
 
-    fn told(pods: Vec<Value>, stateful_sets: Vec<Value>, replica_sets: Vec<Value>) -> Vec<String> {
-        told_of(&Cluster { pods, stateful_sets, replica_sets, ..Cluster::default() })
+    fn warnings_for(pods: Vec<Value>, stateful_sets: Vec<Value>, replica_sets: Vec<Value>) -> Vec<String> {
+        cluster_warnings(&Cluster { pods, stateful_sets, replica_sets, ..Cluster::default() })
     }
 
-    fn told_of(cluster: &Cluster) -> Vec<String> {
+    fn cluster_warnings(cluster: &Cluster) -> Vec<String> {
         let settings =
             settings("[[drain.rules]]\nname = \"builds\"\npods = \"app=build\"\nthen = \"wait-for-completion\"\n");
-        look(&cluster.facts(now()), &settings, now(), |view| {
-            let told = |one: Warning| format!("{} {} {} {}", one.kind, one.object, one.message, one.remedy);
-            warnings(view, 1800).into_iter().map(|one| told(one).trim_end().to_owned()).collect()
+        with_view(&cluster.facts(now()), &settings, now(), |view| {
+            let describe = |one: Warning| format!("{} {} {} {}", one.kind, one.object, one.message, one.remedy);
+            warnings(view, 1800).into_iter().map(|one| describe(one).trim_end().to_owned()).collect()
         })
     }
 
     #[test]
-    fn a_silent_kubelet_is_said_once_where_something_has_to_go() {
+    fn warns_once_about_an_unresponsive_kubelet() {
         let silent = |pods: Vec<Value>| Cluster { pods, node_ready: Some(false), ..Cluster::default() };
-        let wanted = "kubelet-silent Node n1 is not Ready: its kubelet ends none of the 2 to evict, so that the drain reaches \
+        let expected = "kubelet-silent Node n1 is not Ready: its kubelet ends none of the 2 to evict, so that the drain reaches \
                       its limit and is put back; budgets protect nobody meanwhile, since the taint of such a node \
                       (node.kubernetes.io/unreachable, NoExecute) lets its pods be deleted without asking them";
         let web = |name: &str| pod_document(name, json!({}));
-        assert_eq!(told_of(&silent(vec![web("web-0"), web("web-1")])), [wanted]);
-        assert_eq!(told_of(&silent(vec![])), Vec::<String>::new());
+        assert_eq!(cluster_warnings(&silent(vec![web("web-0"), web("web-1")])), [expected]);
+        assert_eq!(cluster_warnings(&silent(vec![])), Vec::<String>::new());
     }
 
     /// Nothing is scaled by maint: what is away is told before, with what helps.
     #[test]
-    fn a_deployment_of_one_replica_is_told_how_to_stay_up() {
+    fn suggests_scaling_a_single_replica_deployment() {
         let pod = pod_document(
             "web-7d9c-x",
             json!({"metadata": {"labels": {"pod-template-hash": "7d9c"}, "ownerReferences": [
                 {"apiVersion": "apps/v1", "kind": "ReplicaSet", "name": "web-7d9c", "uid": "uid-web", "controller": true}]}}),
         );
         let cluster = Cluster { pods: vec![pod], replica_sets: vec![workload("web", 1, 1)], ..Cluster::default() };
-        let wanted = "single-replica ReplicaSet shop/web-7d9c has one replica: it is away until that runs elsewhere to keep it \
+        let expected = "single-replica ReplicaSet shop/web-7d9c has one replica: it is away until that runs elsewhere to keep it \
                       up, start a second one first: kubectl -n shop scale deployment web --replicas=2";
-        assert_eq!(told_of(&cluster), [wanted]);
-        let plan = look(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::of(view, 1800).to_string());
+        assert_eq!(cluster_warnings(&cluster), [expected]);
+        let plan = with_view(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::of(view, 1800).to_string());
         let lines = "warning: ReplicaSet shop/web-7d9c has one replica: it is away until that runs elsewhere\n  to keep it up, \
                      start a second one first: kubectl -n shop scale deployment web --replicas=2\n";
         assert!(plan.ends_with(lines), "{plan}");
     }
 
     #[test]
-    fn a_rule_that_names_a_daemon_set_is_told_to_move_nothing() {
+    fn warns_that_rules_do_not_affect_daemon_set_pods() {
         let agent = || {
             pod_document(
                 "agent",
@@ -272,30 +275,30 @@ mod tests {
                     {"apiVersion": "apps/v1", "kind": "DaemonSet", "name": "agent", "uid": "", "controller": true}]}}),
             )
         };
-        let wanted = "daemon-set-stays shop/agent stays, whatever rule r says: its DaemonSet puts it back at once, since it \
+        let expected = "daemon-set-stays shop/agent stays, whatever rule r says: its DaemonSet puts it back at once, since it \
                       tolerates the cordon such pods are stopped in order by the kubelet itself as the node goes down: \
                       shutdownGracePeriodByPodPriority in its configuration";
         let rows = [
-            ("last", "order = 9", vec![wanted]),
-            ("sooner", "grace_seconds = 5", vec![wanted]),
-            ("whatever comes", "force = true", vec![wanted]),
+            ("last", "order = 9", vec![expected]),
+            ("sooner", "grace_seconds = 5", vec![expected]),
+            ("whatever comes", "force = true", vec![expected]),
             ("left, as it is", "then = \"skip\"", vec![]),
             ("nothing of its own", "", vec![]),
         ];
-        for (row, says, wanted) in rows {
+        for (row, says, expected) in rows {
             let settings = settings(&format!("[[drain.rules]]\nname = \"r\"\npods = \"app=agent\"\n{says}\n"));
             let cluster = Cluster { pods: vec![agent()], ..Cluster::default() };
-            let found = look(&cluster.facts(now()), &settings, now(), |view| {
-                let told = |one: Warning| format!("{} {} {} {}", one.kind, one.object, one.message, one.remedy);
-                assert_eq!(view.going().count(), 0, "{row}: nobody goes");
-                warnings(view, 1800).into_iter().map(told).collect::<Vec<_>>()
+            let found = with_view(&cluster.facts(now()), &settings, now(), |view| {
+                let describe = |one: Warning| format!("{} {} {} {}", one.kind, one.object, one.message, one.remedy);
+                assert_eq!(view.to_evict().count(), 0, "{row}: nobody goes");
+                warnings(view, 1800).into_iter().map(describe).collect::<Vec<_>>()
             });
-            assert_eq!(found, wanted, "{row}");
+            assert_eq!(found, expected, "{row}");
         }
     }
 
     #[test]
-    fn the_primary_of_a_database_is_told_to_move() {
+    fn warns_that_a_database_primary_moves() {
         let primary = || {
             pod_document(
                 "db-1",
@@ -311,18 +314,18 @@ mod tests {
         ];
         for (row, budgets, ends) in rows {
             let cluster = Cluster { pods: vec![primary()], budgets, ..Cluster::default() };
-            assert_eq!(told_of(&cluster), [format!("{begins}{ends}")], "{row}");
+            assert_eq!(cluster_warnings(&cluster), [format!("{begins}{ends}")], "{row}");
         }
     }
 
     #[test]
-    fn what_a_person_should_know() {
+    fn warns_about_pods_and_workloads() {
         let spec = |spec: Value| vec![pod_document("web-0", json!({"spec": spec}))];
         let rows: Vec<(&str, Vec<String>, &[&str])> = vec![
-            ("nothing", told(spec(json!({})), vec![], vec![]), &[]),
+            ("nothing", warnings_for(spec(json!({})), vec![], vec![]), &[]),
             (
                 "emptyDir",
-                told(
+                warnings_for(
                     spec(
                         json!({"volumes": [{"name": "tmp", "emptyDir": {}}, {"name": "shm", "emptyDir": {"medium": "Memory"}}]}),
                     ),
@@ -333,37 +336,37 @@ mod tests {
             ),
             (
                 "one replica",
-                told(spec(json!({})), vec![], vec![workload("web", 1, 1)]),
+                warnings_for(spec(json!({})), vec![], vec![workload("web", 1, 1)]),
                 &[
                     "single-replica ReplicaSet shop/web has one replica: it is away until that runs elsewhere to keep it up, start a second one first: kubectl -n shop scale replicaset web --replicas=2",
                 ],
             ),
             (
                 "one replica of a StatefulSet",
-                told(vec![of_set("db", 0)], vec![workload("db", 1, 1)], vec![]),
+                warnings_for(vec![stateful_pod("db", 0)], vec![workload("db", 1, 1)], vec![]),
                 &["single-replica StatefulSet shop/db has one replica: it is away until that runs elsewhere"],
             ),
             (
                 "all replicas here",
-                told(vec![of_set("db", 0), of_set("db", 1)], vec![workload("db", 2, 2)], vec![]),
+                warnings_for(vec![stateful_pod("db", 0), stateful_pod("db", 1)], vec![workload("db", 2, 2)], vec![]),
                 &["all-replicas-here StatefulSet shop/db has all 2 replicas on this node"],
             ),
-            ("one of two here", told(vec![of_set("db", 0)], vec![workload("db", 2, 2)], vec![]), &[]),
+            ("one of two here", warnings_for(vec![stateful_pod("db", 0)], vec![workload("db", 2, 2)], vec![]), &[]),
             (
                 "pinned",
-                told(spec(json!({"nodeSelector": {"kubernetes.io/hostname": "n1"}})), vec![], vec![]),
+                warnings_for(spec(json!({"nodeSelector": {"kubernetes.io/hostname": "n1"}})), vec![], vec![]),
                 &["pinned shop/web-0 may run on this node only: it comes back with the node"],
             ),
             (
                 "pinned, with another of its StatefulSet",
-                told(
+                warnings_for(
                     vec![
                         {
-                            let mut pinned = of_set("db", 0);
+                            let mut pinned = stateful_pod("db", 0);
                             pinned["spec"]["nodeSelector"] = json!({"kubernetes.io/hostname": "n1"});
                             pinned
                         },
-                        of_set("db", 1),
+                        stateful_pod("db", 1),
                     ],
                     vec![workload("db", 3, 3)],
                     vec![],
@@ -372,17 +375,21 @@ mod tests {
                     "pinned shop/db-0 may run on this node only: it comes back with the node; until then no other pod of its StatefulSet is let go, so that the drain reaches its limit with 1 more of it here",
                 ],
             ),
-            ("grace at the deadline", told(spec(json!({"terminationGracePeriodSeconds": 1800})), vec![], vec![]), &[]),
+            (
+                "grace at the deadline",
+                warnings_for(spec(json!({"terminationGracePeriodSeconds": 1800})), vec![], vec![]),
+                &[],
+            ),
             (
                 "grace above it",
-                told(spec(json!({"terminationGracePeriodSeconds": 1801})), vec![], vec![]),
+                warnings_for(spec(json!({"terminationGracePeriodSeconds": 1801})), vec![], vec![]),
                 &[
                     "long-grace shop/web-0 has 1801 s to end, and the whole drain 1800 s: give it a rule with grace_seconds, or the drain more time",
                 ],
             ),
             (
                 "finalizers",
-                told(
+                warnings_for(
                     vec![pod_document("web-0", json!({"metadata": {"finalizers": ["example.com/x"]}}))],
                     vec![],
                     vec![],
@@ -391,17 +398,21 @@ mod tests {
             ),
             (
                 "tolerates",
-                told(spec(json!({"tolerations": [{"operator": "Exists"}]})), vec![], vec![]),
+                warnings_for(spec(json!({"tolerations": [{"operator": "Exists"}]})), vec![], vec![]),
                 &["tolerates-cordon shop/web-0 tolerates the cordon and may be put on this node again"],
             ),
             (
                 "waits",
-                told(vec![pod_document("build-0", json!({"metadata": {"labels": {"app": "build"}}}))], vec![], vec![]),
+                warnings_for(
+                    vec![pod_document("build-0", json!({"metadata": {"labels": {"app": "build"}}}))],
+                    vec![],
+                    vec![],
+                ),
                 &["waits-for-completion shop/build-0 is left to finish (rule builds), for 1800 s at most"],
             ),
         ];
-        for (row, found, wanted) in rows {
-            assert_eq!(found, wanted, "{row}");
+        for (row, found, expected) in rows {
+            assert_eq!(found, expected, "{row}");
         }
     }
 }

@@ -59,7 +59,7 @@ impl std::fmt::Display for Wave {
 fn kind_of(pod: &Pod) -> WaveKind {
     let label = |key: &str| pod.metadata.labels.get(key).map(String::as_str);
     let storage = label("longhorn.io/component") == Some("instance-manager")
-        || pod.is_of("InstanceManager")
+        || pod.is_controlled_by("InstanceManager")
         || label("app") == Some("rook-ceph-osd");
     if storage {
         return WaveKind::Storage;
@@ -103,8 +103,8 @@ mod tests {
             .map(|pod| (Wave::of(pod, &Treatment::of(pod, &settings.drain), "maint"), pod.metadata.name.as_str()))
             .collect();
         waves.sort();
-        let told: Vec<String> = waves.iter().map(|(wave, name)| format!("{name}: {wave}")).collect();
-        let wanted = [
+        let actual: Vec<String> = waves.iter().map(|(wave, name)| format!("{name}: {wave}")).collect();
+        let expected = [
             "batch: ordinary (order -1)",
             "web: ordinary",
             "db: database",
@@ -115,6 +115,6 @@ mod tests {
             "portworx: ordinary (order 100)",
             "maint-0: own (order -9)",
         ];
-        assert_eq!(told, wanted);
+        assert_eq!(actual, expected);
     }
 }

@@ -5,11 +5,11 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Answer, Limits};
+use super::{LeaseResponse, LeaseTiming};
 use crate::api::record::IncidentKind;
 
 /// Anything shorter can be a failover: a rebooting API server hangs two requests, at the Service and at its own address.
-const SHORTEST_OUTAGE: SignedDuration = SignedDuration::from_secs(15);
+const MIN_OUTAGE: SignedDuration = SignedDuration::from_secs(15);
 
 /// A period in which maint could not observe the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -35,15 +35,15 @@ pub struct Availability {
 
 impl Availability {
     /// Takes in the result of a Lease request.
-    pub fn observe(&mut self, answer: &Answer, limits: &Limits, now: Timestamp) {
-        if matches!(answer, Answer::Failed(_)) {
+    pub fn observe(&mut self, response: &LeaseResponse, limits: &LeaseTiming, now: Timestamp) {
+        if matches!(response, LeaseResponse::Failed(_)) {
             self.failing_since.get_or_insert(now);
             return;
         }
-        if let Some(from) = self.failing_since.take().filter(|from| now.duration_since(*from) >= SHORTEST_OUTAGE) {
+        if let Some(from) = self.failing_since.take().filter(|from| now.duration_since(*from) >= MIN_OUTAGE) {
             self.outage = Some(Outage { kind: IncidentKind::ApiOutage, from, until: now });
         }
-        let Answer::Seen(seen) = answer else { return };
+        let LeaseResponse::Lease(seen) = response else { return };
         let renewed = seen.record.renewed.filter(|_| !seen.record.holder.is_empty());
         // A replica that started after an outage sees only that the takeover took longer than one after a crash.
         if let (Some(from), Some(until)) = (std::mem::replace(&mut self.renewed, renewed), renewed)
@@ -59,10 +59,10 @@ impl Availability {
 mod tests {
     use super::*;
     use crate::config::Election;
-    use crate::election::{LeaseRecord, Seen};
+    use crate::election::{LeaseRecord, ObservedLease};
 
     #[test]
-    fn outages_are_told_from_failovers_and_takeovers() {
+    fn distinguishes_outages_from_failovers_and_takeovers() {
         use IncidentKind::{ApiOutage, NoLeader};
         // Each request: its second, and the Lease's renewal unless it failed.
         let rows: [(&str, &[(i64, Option<i64>)], Option<(IncidentKind, i64, i64)>); 5] = [
@@ -77,14 +77,15 @@ mod tests {
             ("a restarted replica", &[(70, Some(0)), (100, Some(100))], Some((NoLeader, 0, 100))),
         ];
         let at = |second| Timestamp::from_second(second).unwrap();
-        let limits = Limits::try_from(&Election::default()).unwrap();
+        let limits = LeaseTiming::try_from(&Election::default()).unwrap();
         for (row, requests, expected) in rows {
             let mut availability = Availability::default();
             for (second, renewed) in requests {
                 let record = LeaseRecord { holder: "a".into(), renewed: renewed.map(at), ..LeaseRecord::default() };
-                let answer = renewed
-                    .map_or(Answer::Failed("timeout".into()), |_| Answer::Seen(Seen { record, ..Seen::default() }));
-                availability.observe(&answer, &limits, at(*second));
+                let response = renewed.map_or(LeaseResponse::Failed("timeout".into()), |_| {
+                    LeaseResponse::Lease(ObservedLease { record, ..ObservedLease::default() })
+                });
+                availability.observe(&response, &limits, at(*second));
             }
             let expected = expected.map(|(kind, from, until)| Outage { kind, from: at(from), until: at(until) });
             assert_eq!(availability.outage, expected, "{row}");

@@ -51,7 +51,7 @@ pub struct Version {
 
 /// A Lease as the API showed it.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Seen {
+pub struct ObservedLease {
     /// Its fields.
     pub record: LeaseRecord,
     /// Its version.
@@ -60,7 +60,7 @@ pub struct Seen {
 
 /// The pace of an election, checked.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Limits {
+pub struct LeaseTiming {
     /// For how long a Lease must be seen unchanged before it may be taken.
     pub lease: Duration,
     /// How long a tenure lasts after the last good renewal was sent.
@@ -71,7 +71,7 @@ pub struct Limits {
 
 /// The pace does not make sense.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
-pub enum BadElection {
+pub enum InvalidTiming {
     /// Clocks of different pace would make two leaders.
     #[error(
         "election.lease_seconds ({lease}) must be at least a quarter more than election.renew_deadline_seconds \
@@ -96,16 +96,16 @@ pub enum BadElection {
     },
 }
 
-impl TryFrom<&Election> for Limits {
-    type Error = BadElection;
+impl TryFrom<&Election> for LeaseTiming {
+    type Error = InvalidTiming;
 
-    fn try_from(settings: &Election) -> Result<Self, BadElection> {
+    fn try_from(settings: &Election) -> Result<Self, InvalidTiming> {
         let &Election { lease_seconds: lease, renew_deadline_seconds: deadline, retry_seconds: retry } = settings;
         if u64::from(lease) * 4 < u64::from(deadline) * 5 {
-            return Err(BadElection::LeaseTooShort { lease, deadline });
+            return Err(InvalidTiming::LeaseTooShort { lease, deadline });
         }
         if retry == 0 || u64::from(deadline) < u64::from(retry) * 3 {
-            return Err(BadElection::DeadlineTooShort { deadline, retry });
+            return Err(InvalidTiming::DeadlineTooShort { deadline, retry });
         }
         let seconds = |count: u32| Duration::from_secs(u64::from(count));
         Ok(Self { lease: seconds(lease), renew_deadline: seconds(deadline), retry: seconds(retry) })

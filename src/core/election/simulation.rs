@@ -18,8 +18,8 @@ const SECOND: Time = 1_000_000;
 /// Faults stop then; a tape that ends earlier leaves quiet time.
 const FAULTS_END: Time = 400 * SECOND;
 /// Twice the Lease, with the slowest clock and a restart in between.
-const HEALED_BY: Time = FAULTS_END + 70 * SECOND;
-const END: Time = HEALED_BY + 60 * SECOND;
+const RECOVERED_BY: Time = FAULTS_END + 70 * SECOND;
+const END: Time = RECOVERED_BY + 60 * SECOND;
 
 /// A tape of faults: zero and the end of the tape are "nothing wrong".
 struct Tape<'a> {
@@ -33,7 +33,7 @@ impl Tape<'_> {
     }
 }
 
-enum Happening {
+enum SimEvent {
     Event {
         life: u32,
         kind: EventKind,
@@ -43,13 +43,13 @@ enum Happening {
         life: u32,
         request: Request,
         number: u32,
-        answer_after: Option<Time>,
+        respond_after: Option<Time>,
     },
     /// An answer is back, or the client gave up.
-    Back {
+    Returns {
         life: u32,
         number: u32,
-        answer: Answer,
+        response: LeaseResponse,
     },
     Crash,
     Delete,
@@ -79,7 +79,7 @@ impl Candidate {
         Duration::from_micros(self.offset + now * self.rate / 1_000)
     }
 
-    fn truly(&self, local: Duration) -> Time {
+    fn real_time(&self, local: Duration) -> Time {
         let micros = u64::try_from(local.as_micros()).expect("small");
         (micros.saturating_sub(self.offset) * 1_000).div_ceil(self.rate)
     }
@@ -92,51 +92,51 @@ impl Candidate {
 /// The API: the versions of one Lease, none while deleted.
 #[derive(Default)]
 struct Api {
-    history: Vec<Option<Seen>>,
+    history: Vec<Option<ObservedLease>>,
     version: u64,
     uid: u64,
 }
 
 impl Api {
-    fn now(&self) -> Option<&Seen> {
+    fn now(&self) -> Option<&ObservedLease> {
         self.history.last().and_then(Option::as_ref)
     }
 
-    fn write(&mut self, record: LeaseRecord, uid: String) -> Answer {
+    fn write(&mut self, record: LeaseRecord, uid: String) -> LeaseResponse {
         self.version += 1;
         let version = Version { uid, resource_version: self.version.to_string() };
-        let seen = Seen { record, version };
+        let seen = ObservedLease { record, version };
         self.history.push(Some(seen.clone()));
-        Answer::Seen(seen)
+        LeaseResponse::Lease(seen)
     }
 
     /// `stale` looks so many versions back.
-    fn answer(&mut self, request: Request, stale: usize) -> Answer {
+    fn respond(&mut self, request: Request, stale: usize) -> LeaseResponse {
         match request {
             Request::Get => {
                 let index = self.history.len().saturating_sub(1 + stale);
-                self.history.get(index).and_then(Clone::clone).map_or(Answer::NotFound, Answer::Seen)
+                self.history.get(index).and_then(Clone::clone).map_or(LeaseResponse::NotFound, LeaseResponse::Lease)
             }
             Request::Create(record) if self.now().is_none() => {
                 self.uid += 1;
                 self.write(record, self.uid.to_string())
             }
-            Request::Create(_) => Answer::Conflict,
+            Request::Create(_) => LeaseResponse::Conflict,
             Request::Update(record, version) => match self.now() {
                 Some(seen) if seen.version == version => self.write(record, version.uid),
-                _ => Answer::Conflict,
+                _ => LeaseResponse::Conflict,
             },
         }
     }
 }
 
-struct Night<'a> {
+struct Simulation<'a> {
     now: Time,
     tape: Tape<'a>,
     api: Api,
     candidates: Vec<Candidate>,
     queue: BinaryHeap<Reverse<(Time, u64)>>,
-    happenings: std::collections::BTreeMap<u64, (usize, Happening)>,
+    events: std::collections::BTreeMap<u64, (usize, SimEvent)>,
     sequence: u64,
     last_term: i64,
     led_after: Option<Time>,
@@ -144,7 +144,7 @@ struct Night<'a> {
     log: Option<Vec<String>>,
 }
 
-impl<'a> Night<'a> {
+impl<'a> Simulation<'a> {
     fn new(count: usize, rates: &[u64], tape: &'a [u8]) -> Self {
         let candidates = (0..count)
             .map(|index| Candidate {
@@ -159,28 +159,28 @@ impl<'a> Night<'a> {
                 valid_until: None,
             })
             .collect();
-        let mut night = Self {
+        let mut simulation = Self {
             now: 0,
             tape: Tape { bytes: tape.iter() },
             api: Api::default(),
             candidates,
             queue: BinaryHeap::new(),
-            happenings: std::collections::BTreeMap::new(),
+            events: std::collections::BTreeMap::new(),
             sequence: 0,
             last_term: 0,
             led_after: None,
             log: None,
         };
         for index in 0..count {
-            night.at(index as u64 * SECOND, index, Happening::Start);
+            simulation.schedule(index as u64 * SECOND, index, SimEvent::Start);
         }
-        night
+        simulation
     }
 
-    fn at(&mut self, when: Time, index: usize, what: Happening) {
+    fn schedule(&mut self, when: Time, index: usize, what: SimEvent) {
         self.sequence += 1;
         self.queue.push(Reverse((when.max(self.now), self.sequence)));
-        self.happenings.insert(self.sequence, (index, what));
+        self.events.insert(self.sequence, (index, what));
     }
 
     fn note(&mut self, line: impl FnOnce(f64) -> String) {
@@ -195,62 +195,62 @@ impl<'a> Night<'a> {
                 break;
             }
             self.now = when;
-            let (index, what) = self.happenings.remove(&number).expect("queued");
-            self.happens(index, what)?;
-            if self.now > HEALED_BY && !self.candidates.iter().any(|candidate| candidate.may_act(self.now)) {
+            let (index, what) = self.events.remove(&number).expect("queued");
+            self.handle(index, what)?;
+            if self.now > RECOVERED_BY && !self.candidates.iter().any(|candidate| candidate.may_act(self.now)) {
                 return Err(format!("nobody leads at {} s", self.now / SECOND));
             }
         }
         if self.led_after.is_none() { Err("nobody ever led".to_owned()) } else { Ok(()) }
     }
 
-    fn happens(&mut self, index: usize, what: Happening) -> Result<(), String> {
+    fn handle(&mut self, index: usize, what: SimEvent) -> Result<(), String> {
         let paused_until = self.candidates[index].paused_until;
         match what {
-            Happening::Start => {
+            SimEvent::Start => {
                 let candidate = &mut self.candidates[index];
                 candidate.life += 1;
                 candidate.valid_until = None;
                 let identity = format!("c{index}_{}", candidate.life);
-                let limits = Limits::try_from(&Election::default()).expect("good");
+                let limits = LeaseTiming::try_from(&Election::default()).expect("good");
                 candidate.state = Some(State::new(identity, limits));
                 let life = candidate.life;
-                self.at(self.now, index, Happening::Event { life, kind: EventKind::Wake });
+                self.schedule(self.now, index, SimEvent::Event { life, kind: EventKind::Wake });
             }
-            Happening::Crash => {
+            SimEvent::Crash => {
                 let candidate = &mut self.candidates[index];
                 if candidate.state.take().is_some() {
                     candidate.valid_until = None;
-                    self.at(self.now + SECOND, index, Happening::Start);
+                    self.schedule(self.now + SECOND, index, SimEvent::Start);
                 }
             }
-            Happening::Delete => self.api.history.push(None),
-            Happening::Pause { until } => self.candidates[index].paused_until = until,
-            Happening::Arrives { life, request, number, answer_after } => {
+            SimEvent::Delete => self.api.history.push(None),
+            SimEvent::Pause { until } => self.candidates[index].paused_until = until,
+            SimEvent::Arrives { life, request, number, respond_after } => {
                 let stale = if matches!(request, Request::Get) {
                     usize::try_from(self.tape.next(self.now) % 3).unwrap_or(0)
                 } else {
                     0
                 };
-                let answer = self.api.answer(request, stale);
-                self.note(|now| format!("{now:.3} api c{index}: {answer:?}"));
-                if let Some(after) = answer_after {
-                    self.at(self.now + after, index, Happening::Back { life, number, answer });
+                let response = self.api.respond(request, stale);
+                self.note(|now| format!("{now:.3} api c{index}: {response:?}"));
+                if let Some(after) = respond_after {
+                    self.schedule(self.now + after, index, SimEvent::Returns { life, number, response });
                 }
             }
             // A stopped process sees nothing before it goes on; the API and the wires do not wait for it.
-            Happening::Event { life, kind } if self.now < paused_until => {
-                self.at(paused_until, index, Happening::Event { life, kind });
+            SimEvent::Event { life, kind } if self.now < paused_until => {
+                self.schedule(paused_until, index, SimEvent::Event { life, kind });
             }
-            Happening::Back { life, number, answer } if self.now < paused_until => {
-                self.at(paused_until, index, Happening::Back { life, number, answer });
+            SimEvent::Returns { life, number, response } if self.now < paused_until => {
+                self.schedule(paused_until, index, SimEvent::Returns { life, number, response });
             }
-            Happening::Event { life, kind } => self.step(index, life, kind)?,
-            Happening::Back { life, number, answer } => {
+            SimEvent::Event { life, kind } => self.step(index, life, kind)?,
+            SimEvent::Returns { life, number, response } => {
                 let candidate = &mut self.candidates[index];
                 if candidate.life == life && candidate.request_number == number {
                     candidate.request_number += 1;
-                    self.step(index, life, EventKind::Answer(answer))?;
+                    self.step(index, life, EventKind::Response(response))?;
                 }
             }
         }
@@ -276,10 +276,10 @@ impl<'a> Night<'a> {
         }
         // The guard's own timer.
         if let Some(until) = self.candidates[index].valid_until {
-            let when = self.candidates[index].truly(until);
+            let when = self.candidates[index].real_time(until);
             let life = self.candidates[index].life;
             if when > now {
-                self.at(when, index, Happening::Event { life, kind: EventKind::Wake });
+                self.schedule(when, index, SimEvent::Event { life, kind: EventKind::Wake });
             }
         }
         Ok(())
@@ -292,8 +292,8 @@ impl<'a> Night<'a> {
                 let candidate = &mut self.candidates[index];
                 candidate.wake += 1;
                 let jitter = u64::from(jitter_percent) * SECOND / 50 * (u64::from(candidate.wake) * 7 % 3);
-                let (when, life) = (candidate.truly(at) + jitter, candidate.life);
-                self.at(when, index, Happening::Event { life, kind: EventKind::Wake });
+                let (when, life) = (candidate.real_time(at) + jitter, candidate.life);
+                self.schedule(when, index, SimEvent::Event { life, kind: EventKind::Wake });
             }
             Action::Lead { term, valid_until } => {
                 if term.0 <= self.last_term {
@@ -301,20 +301,20 @@ impl<'a> Night<'a> {
                 }
                 self.last_term = term.0;
                 self.led_after = Some(self.now);
-                self.valid(index, valid_until)?;
+                self.extend_validity(index, valid_until)?;
             }
-            Action::Renewed { valid_until } => self.valid(index, valid_until)?,
+            Action::Renewed { valid_until } => self.extend_validity(index, valid_until)?,
             Action::Lost(_) => {
                 // The process ends and is started again.
                 self.candidates[index].valid_until = None;
-                self.at(self.now, index, Happening::Crash);
+                self.schedule(self.now, index, SimEvent::Crash);
             }
             Action::Released { .. } | Action::Follow { .. } | Action::Unknown => {}
         }
         Ok(())
     }
 
-    fn valid(&mut self, index: usize, valid_until: Duration) -> Result<(), String> {
+    fn extend_validity(&mut self, index: usize, valid_until: Duration) -> Result<(), String> {
         self.candidates[index].valid_until = Some(valid_until);
         let now = self.now;
         for (other, candidate) in self.candidates.iter().enumerate() {
@@ -328,9 +328,9 @@ impl<'a> Night<'a> {
     /// Sends a request on its way, and lets the tape do to it what networks do.
     fn send(&mut self, index: usize, request: Request, limit: Duration) {
         let now = self.now;
-        let (kind, much) = (self.tape.next(now), self.tape.next(now));
-        let (there, back, late) = (10_000, Some(10_000), 25 * much * SECOND / 255);
-        let (arrives, answer_after) = match kind % 16 {
+        let (kind, magnitude) = (self.tape.next(now), self.tape.next(now));
+        let (there, back, late) = (10_000, Some(10_000), 25 * magnitude * SECOND / 255);
+        let (arrives, respond_after) = match kind % 16 {
             _ if now < self.candidates[index].cut_until => (None, None),
             // Never arrives.
             1 | 2 => (None, None),
@@ -346,25 +346,29 @@ impl<'a> Night<'a> {
         let (life, number) = (candidate.life, candidate.request_number);
         if let Some(after) = arrives {
             let when = if now < FAULTS_END { (now + after).min(FAULTS_END) } else { now + after };
-            self.at(when, index, Happening::Arrives { life, request, number, answer_after });
+            self.schedule(when, index, SimEvent::Arrives { life, request, number, respond_after });
         }
-        let gives_up = self.candidates[index].truly(self.candidates[index].local(now) + limit);
-        self.at(gives_up, index, Happening::Back { life, number, answer: Answer::Failed("late".to_owned()) });
+        let gives_up = self.candidates[index].real_time(self.candidates[index].local(now) + limit);
+        self.schedule(
+            gives_up,
+            index,
+            SimEvent::Returns { life, number, response: LeaseResponse::Failed("late".to_owned()) },
+        );
         let (soon, later) = ((now + late / 4).min(FAULTS_END), (now + late / 4 + 2 * late).min(FAULTS_END));
         match kind / 16 {
-            1 => self.at(soon, index, Happening::Pause { until: later }),
-            2 => self.at(soon, index, Happening::Crash),
-            3 if much > 128 => self.at(soon, index, Happening::Delete),
-            4 => self.at(soon, index, Happening::Event { life, kind: EventKind::Abstain(much % 2 == 1) }),
+            1 => self.schedule(soon, index, SimEvent::Pause { until: later }),
+            2 => self.schedule(soon, index, SimEvent::Crash),
+            3 if magnitude > 128 => self.schedule(soon, index, SimEvent::Delete),
+            4 => self.schedule(soon, index, SimEvent::Event { life, kind: EventKind::Abstain(magnitude % 2 == 1) }),
             5 | 6 => self.candidates[index].cut_until = later,
             _ => {}
         }
     }
 }
 
-fn play(count: usize, rates: &[u64], tape: &[u8]) -> Result<(), String> {
-    Night::new(count, rates, tape).run().map_err(|error| {
-        let mut again = Night { log: Some(Vec::new()), ..Night::new(count, rates, tape) };
+fn simulate(count: usize, rates: &[u64], tape: &[u8]) -> Result<(), String> {
+    Simulation::new(count, rates, tape).run().map_err(|error| {
+        let mut again = Simulation { log: Some(Vec::new()), ..Simulation::new(count, rates, tape) };
         let _ = again.run();
         let lines = again.log.unwrap_or_default();
         format!("{error}\n{}", lines[lines.len().saturating_sub(60)..].join("\n"))
@@ -372,8 +376,8 @@ fn play(count: usize, rates: &[u64], tape: &[u8]) -> Result<(), String> {
 }
 
 #[test]
-fn without_faults_one_leads() {
-    play(3, &[1_000], &[]).expect("quiet");
+fn elects_a_leader_without_faults() {
+    simulate(3, &[1_000], &[]).expect("quiet");
 }
 
 proptest! {
@@ -381,11 +385,11 @@ proptest! {
 
     /// Clocks differ by up to a tenth each way.
     #[test]
-    fn never_two_leaders_and_one_again_after_the_faults(
+    fn never_has_two_leaders_and_recovers_after_faults(
         count in 2_usize..=3,
         rates in proptest::collection::vec(900_u64..=1_100, 3),
         tape in proptest::collection::vec(prop_oneof![5 => Just(0_u8), 1 => any::<u8>()], 0..800),
     ) {
-        play(count, &rates, &tape).map_err(TestCaseError::fail)?;
+        simulate(count, &rates, &tape).map_err(TestCaseError::fail)?;
     }
 }

@@ -9,8 +9,8 @@ type Row = (&'static str, Vec<(u64, EventKind)>, &'static str);
 const ME: &str = "maint-a_x1";
 const OTHER: &str = "maint-b_y2";
 
-fn limits() -> Limits {
-    Limits::try_from(&Election::default()).expect("the defaults are good")
+fn limits() -> LeaseTiming {
+    LeaseTiming::try_from(&Election::default()).expect("the defaults are good")
 }
 
 fn seconds(count: u64) -> Duration {
@@ -21,7 +21,7 @@ fn wall() -> Timestamp {
     Timestamp::from_second(1_796_000_400).expect("a time")
 }
 
-fn lease(holder: &str, term: i64, version: &str) -> Seen {
+fn lease(holder: &str, term: i64, version: &str) -> ObservedLease {
     let record = LeaseRecord {
         holder: holder.to_owned(),
         term: Term(term),
@@ -29,19 +29,19 @@ fn lease(holder: &str, term: i64, version: &str) -> Seen {
         acquired: Some(wall()),
         renewed: Some(wall()),
     };
-    Seen { record, version: Version { uid: "u".to_owned(), resource_version: version.to_owned() } }
+    ObservedLease { record, version: Version { uid: "u".to_owned(), resource_version: version.to_owned() } }
 }
 
 fn seen(holder: &str, term: i64, version: &str) -> EventKind {
-    EventKind::Answer(Answer::Seen(lease(holder, term, version)))
+    EventKind::Response(LeaseResponse::Lease(lease(holder, term, version)))
 }
 
 fn failed() -> EventKind {
-    EventKind::Answer(Answer::Failed("no answer within 5 s".to_owned()))
+    EventKind::Response(LeaseResponse::Failed("no answer within 5 s".to_owned()))
 }
 
 /// What the actions are, in short.
-fn short(actions: &[Action]) -> String {
+fn describe(actions: &[Action]) -> String {
     let one = |action: &Action| match action {
         Action::Send { request: Request::Get, limit } => format!("get<{}", limit.as_secs()),
         Action::Send { request: Request::Create(record), .. } => format!("create {}", record.term),
@@ -62,13 +62,13 @@ fn short(actions: &[Action]) -> String {
 }
 
 /// Plays events at their seconds, and gives what the last one led to.
-fn play(events: &[(u64, EventKind)]) -> String {
+fn run_events(events: &[(u64, EventKind)]) -> String {
     let mut state = State::new(ME, limits());
     let mut last = Vec::new();
     for (at, kind) in events {
         (state, last) = step(state, Event { at: seconds(*at), wall: wall(), kind: kind.clone() });
     }
-    short(&last)
+    describe(&last)
 }
 
 /// Looked at 0, took the free Lease at 1 (sent) with the answer at 2: valid until 21.
@@ -81,8 +81,8 @@ fn after_leading(more: &[(u64, EventKind)]) -> Vec<(u64, EventKind)> {
 }
 
 #[test]
-fn a_candidate_waits_and_takes() {
-    use EventKind::{Abstain, Answer as A, KnownTerm, Wake};
+fn candidate_waits_and_acquires() {
+    use EventKind::{Abstain, KnownTerm, Response as A, Wake};
     let rows: Vec<Row> = vec![
         ("it looks first", vec![(0, Wake)], "get<5"),
         ("one request at a time", vec![(0, Wake), (1, Wake)], ""),
@@ -125,29 +125,33 @@ fn a_candidate_waits_and_takes() {
         ),
         (
             "a race lost is no reason to hurry",
-            vec![(0, Wake), (1, seen("", 7, "1")), (2, A(Answer::Conflict))],
+            vec![(0, Wake), (1, seen("", 7, "1")), (2, A(LeaseResponse::Conflict))],
             "wake ~5",
         ),
-        ("absent: it is claimed", vec![(0, Wake), (1, A(Answer::NotFound))], "create 0"),
+        ("absent: it is claimed", vec![(0, Wake), (1, A(LeaseResponse::NotFound))], "create 0"),
         (
             "claimed: somebody may have deleted it under a leader",
-            vec![(0, Wake), (1, A(Answer::NotFound)), (2, seen(ME, 0, "1"))],
+            vec![(0, Wake), (1, A(LeaseResponse::NotFound)), (2, seen(ME, 0, "1"))],
             "wake ~5",
         ),
         (
             "claimed, and not yet long enough",
-            vec![(0, Wake), (1, A(Answer::NotFound)), (2, seen(ME, 0, "1")), (31, Wake), (31, seen(ME, 0, "1"))],
+            vec![(0, Wake), (1, A(LeaseResponse::NotFound)), (2, seen(ME, 0, "1")), (31, Wake), (31, seen(ME, 0, "1"))],
             "follow nobody, wake ~35",
         ),
         (
             "claimed long enough",
-            vec![(0, Wake), (1, A(Answer::NotFound)), (2, seen(ME, 0, "1")), (32, Wake), (32, seen(ME, 0, "1"))],
+            vec![(0, Wake), (1, A(LeaseResponse::NotFound)), (2, seen(ME, 0, "1")), (32, Wake), (32, seen(ME, 0, "1"))],
             "put me/1 on 1<5",
         ),
-        ("another claimed it first", vec![(0, Wake), (1, A(Answer::NotFound)), (2, A(Answer::Conflict))], "wake ~5"),
+        (
+            "another claimed it first",
+            vec![(0, Wake), (1, A(LeaseResponse::NotFound)), (2, A(LeaseResponse::Conflict))],
+            "wake ~5",
+        ),
         (
             "claimed anew: the term goes on",
-            vec![(0, Wake), (1, seen(OTHER, 7, "1")), (2, Wake), (2, A(Answer::NotFound))],
+            vec![(0, Wake), (1, seen(OTHER, 7, "1")), (2, Wake), (2, A(LeaseResponse::NotFound))],
             "create 7",
         ),
         (
@@ -192,14 +196,14 @@ fn a_candidate_waits_and_takes() {
         ("nothing readable for a whole duration", vec![(26, Wake), (31, failed())], "unknown, wake ~31"),
         ("nothing held, nothing to release", vec![(0, EventKind::Release)], "released true, wake ~4"),
     ];
-    for (name, events, wanted) in rows {
-        assert_eq!(play(&events), wanted, "{name}");
+    for (name, events, expected) in rows {
+        assert_eq!(run_events(&events), expected, "{name}");
     }
 }
 
 #[test]
 fn a_leader_renews_and_loses() {
-    use EventKind::{Answer as A, Release, Wake};
+    use EventKind::{Release, Response as A, Wake};
     let rows: Vec<Row> = vec![
         ("it renews without looking", vec![(5, Wake)], "put me/8 on 2<5"),
         ("renewed", vec![(5, Wake), (6, seen(ME, 8, "3"))], "renewed until 25, wake 9"),
@@ -216,27 +220,31 @@ fn a_leader_renews_and_loses() {
             vec![(5, Wake), (21, seen(ME, 8, "3"))],
             "lost: the Lease could not be renewed for 20 s",
         ),
-        ("a conflict: whose write was it", vec![(5, Wake), (6, A(Answer::Conflict))], "get<5"),
+        ("a conflict: whose write was it", vec![(5, Wake), (6, A(LeaseResponse::Conflict))], "get<5"),
         (
             "another's",
-            vec![(5, Wake), (6, A(Answer::Conflict)), (6, seen(OTHER, 9, "4"))],
+            vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen(OTHER, 9, "4"))],
             "lost: the Lease is held by maint-b_y2",
         ),
         (
             "somebody took the holder out",
-            vec![(5, Wake), (6, A(Answer::Conflict)), (6, seen("", 8, "4"))],
+            vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen("", 8, "4"))],
             "lost: the Lease is held by nobody",
         ),
-        ("somebody labelled it", vec![(5, Wake), (6, A(Answer::Conflict)), (6, seen(ME, 8, "4"))], "put me/8 on 4<5"),
+        (
+            "somebody labelled it",
+            vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen(ME, 8, "4"))],
+            "put me/8 on 4<5",
+        ),
         (
             "somebody changed the term",
-            vec![(5, Wake), (6, A(Answer::Conflict)), (6, seen(ME, 3, "4"))],
+            vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, seen(ME, 3, "4"))],
             "lost: leaseTransitions of the Lease was changed from 8 to 3",
         ),
-        ("deleted, seen by the write", vec![(5, Wake), (6, A(Answer::NotFound))], "lost: the Lease was deleted"),
+        ("deleted, seen by the write", vec![(5, Wake), (6, A(LeaseResponse::NotFound))], "lost: the Lease was deleted"),
         (
             "deleted, seen by the look",
-            vec![(5, Wake), (6, A(Answer::Conflict)), (6, A(Answer::NotFound))],
+            vec![(5, Wake), (6, A(LeaseResponse::Conflict)), (6, A(LeaseResponse::NotFound))],
             "lost: the Lease was deleted",
         ),
         ("released", vec![(3, Release)], "put /8 on 2<5"),
@@ -251,22 +259,22 @@ fn a_leader_renews_and_loses() {
         ),
         ("giving it up took too long", vec![(3, Release), (21, failed())], "released false, wake ~25"),
     ];
-    for (name, events, wanted) in rows {
-        assert_eq!(play(&after_leading(&events)), wanted, "{name}");
+    for (name, events, expected) in rows {
+        assert_eq!(run_events(&after_leading(&events)), expected, "{name}");
     }
 }
 
 #[test]
-fn nothing_follows_a_loss() {
+fn ignores_events_after_losing() {
     let mut events = after_leading(&[(21, EventKind::Wake)]);
     for more in [EventKind::Wake, EventKind::Release, seen("", 8, "9")] {
         events.push((22, more.clone()));
-        assert_eq!(play(&events), "", "{more:?}");
+        assert_eq!(run_events(&events), "", "{more:?}");
     }
 }
 
 #[test]
-fn the_pace_is_checked() {
+fn validates_the_timing() {
     let rows = [
         ("the defaults", 30, 20, 4, ""),
         ("client-go's", 15, 10, 2, ""),
@@ -295,9 +303,9 @@ fn the_pace_is_checked() {
              least 1: one lost request would end a run otherwise",
         ),
     ];
-    for (name, lease_seconds, renew_deadline_seconds, retry_seconds, wanted) in rows {
+    for (name, lease_seconds, renew_deadline_seconds, retry_seconds, expected) in rows {
         let settings = Election { lease_seconds, renew_deadline_seconds, retry_seconds };
-        let found = Limits::try_from(&settings).map_or_else(|error| error.to_string(), |_| String::new());
-        assert_eq!(found, wanted, "{name}");
+        let found = LeaseTiming::try_from(&settings).map_or_else(|error| error.to_string(), |_| String::new());
+        assert_eq!(found, expected, "{name}");
     }
 }

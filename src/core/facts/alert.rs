@@ -36,7 +36,10 @@ impl Alert {
         rest.is_some_and(|rest| !rest.starts_with(char::is_lowercase))
     }
 
-    fn of_labels(labels: BTreeMap<String, String>, fields: &Fields<'_>) -> Result<BTreeMap<String, String>, Malformed> {
+    fn require_name(
+        labels: BTreeMap<String, String>,
+        fields: &Fields<'_>,
+    ) -> Result<BTreeMap<String, String>, Malformed> {
         // One without a name cannot be passed over by anybody.
         match labels.get("alertname") {
             Some(name) if !name.is_empty() => Ok(labels),
@@ -44,25 +47,25 @@ impl Alert {
         }
     }
 
-    fn of_alertmanager(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let labels = Self::of_labels(root.string_map("labels")?, &root.object("labels")?)?;
+    fn from_alertmanager(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let labels = Self::require_name(root.string_map("labels")?, &root.object("labels")?)?;
         Ok(Self { labels, since: root.optional_time("startsAt")? })
     }
 
-    fn of_prometheus(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let labels = Self::of_labels(root.string_map("metric")?, &root.object("metric")?)?;
+    fn from_prometheus(root: &Fields<'_>) -> Result<Self, Malformed> {
+        let labels = Self::require_name(root.string_map("metric")?, &root.object("metric")?)?;
         Ok(Self { labels, since: None })
     }
 
     /// One item of an Alertmanager's list, or one sample of a Prometheus' vector.
     #[must_use]
     pub fn item(value: &Value) -> Item<Self> {
-        let of_prometheus = value.get("metric").is_some();
-        let labels = if of_prometheus { value.get("metric") } else { value.get("labels") };
+        let is_prometheus = value.get("metric").is_some();
+        let labels = if is_prometheus { value.get("metric") } else { value.get("labels") };
         let name = labels.and_then(|labels| labels.get("alertname")).and_then(Value::as_str);
         let object = format!("Alert {}", name.unwrap_or("without a name"));
         let read = |root: Fields<'_>| {
-            if of_prometheus { Self::of_prometheus(&root) } else { Self::of_alertmanager(&root) }
+            if is_prometheus { Self::from_prometheus(&root) } else { Self::from_alertmanager(&root) }
         };
         match Fields::root(&object, value).and_then(read) {
             Ok(alert) => Item::Good(alert),
@@ -72,23 +75,23 @@ impl Alert {
 
     /// Reads the answer of an Alertmanager (`/api/v2/alerts`: a list) or a Prometheus (`/api/v1/query`: a vector).
     #[must_use]
-    pub fn answer(who: &str, status: u16, body: &[u8], at: Timestamp) -> Listed<Self> {
+    pub fn parse_response(server: &str, status: u16, body: &[u8], at: Timestamp) -> Listed<Self> {
         let failed = |detail: String| Observation::Failed { kind: FailureKind::Server, detail, at };
-        let Ok(answer) = serde_json::from_slice::<Value>(body) else {
-            return failed(format!("{who} answered {status} without JSON"));
+        let Ok(response) = serde_json::from_slice::<Value>(body) else {
+            return failed(format!("{server} answered {status} without JSON"));
         };
-        let success = answer.get("status").and_then(Value::as_str) == Some("success");
-        let vector = answer.pointer("/data/resultType").and_then(Value::as_str) == Some("vector");
-        let items = match &answer {
+        let success = response.get("status").and_then(Value::as_str) == Some("success");
+        let vector = response.pointer("/data/resultType").and_then(Value::as_str) == Some("vector");
+        let items = match &response {
             Value::Array(items) => Some(items),
-            _ if success && vector => answer.pointer("/data/result").and_then(Value::as_array),
+            _ if success && vector => response.pointer("/data/result").and_then(Value::as_array),
             _ => None,
         };
         match items {
             Some(items) if status == 200 => Observation::Known { value: items.iter().map(Self::item).collect(), at },
             _ => {
-                let why = answer.get("error").or(answer.get("message")).and_then(Value::as_str);
-                failed(format!("{who} answered {status}: {}", why.unwrap_or("no list of alerts")))
+                let why = response.get("error").or(response.get("message")).and_then(Value::as_str);
+                failed(format!("{server} answered {status}: {}", why.unwrap_or("no list of alerts")))
             }
         }
     }
@@ -99,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_is_a_list_of_alerts_or_none() {
+    fn parses_alert_responses() {
         let at = "2026-11-30T01:00:00Z".parse().expect("a time");
         let vector =
             |samples: &str| format!(r#"{{"status":"success","data":{{"resultType":"vector","result":{samples}}}}}"#);
@@ -127,8 +130,8 @@ mod tests {
             ("a list with 500", 500, "[]".into(), Err("P answered 500: no list of alerts")),
             ("a page", 200, "<html>".into(), Err("P answered 200 without JSON")),
         ];
-        for (row, status, body, wanted) in rows {
-            let got = match Alert::answer("P", status, body.as_bytes(), at) {
+        for (row, status, body, expected) in rows {
+            let got = match Alert::parse_response("P", status, body.as_bytes(), at) {
                 Observation::Known { value, .. } => {
                     let bad = value.iter().filter(|item| matches!(item, Item::Malformed(_))).count();
                     Ok((value.len() - bad, bad))
@@ -136,7 +139,7 @@ mod tests {
                 Observation::Failed { detail, .. } => Err(detail),
                 other => panic!("{row}: {other:?}"),
             };
-            assert_eq!(got.as_ref().map_err(String::as_str), wanted.as_ref().map_err(|why| *why), "{row}");
+            assert_eq!(got.as_ref().map_err(String::as_str), expected.as_ref().map_err(|why| *why), "{row}");
         }
     }
 }

@@ -16,12 +16,12 @@ pub struct Progress {
 }
 
 impl Progress {
-    fn of(root: &Fields<'_>, phase: &str, begun: &str) -> Result<Self, Malformed> {
+    fn of(root: &Fields<'_>, phase: &str, started: &str) -> Result<Self, Malformed> {
         let status = root.optional_object("status")?;
         let created = root.object("metadata")?.optional_time("creationTimestamp")?;
-        let begun = status.as_ref().map_or(Ok(None), |status| status.optional_time(begun))?;
+        let started = status.as_ref().map_or(Ok(None), |status| status.optional_time(started))?;
         let phase = status.as_ref().map_or(Ok(None), |status| status.optional_str(phase))?;
-        Ok(Self { phase: phase.unwrap_or_default().to_owned(), since: begun.or(created) })
+        Ok(Self { phase: phase.unwrap_or_default().to_owned(), since: started.or(created) })
     }
 }
 
@@ -93,9 +93,9 @@ const fn nothing(_: &Fields<'_>, _: &Metadata) -> Result<String, Malformed> {
 /// `status.volumeName`, written once it runs; before that only the label `backup-volume` tells.
 fn volume(root: &Fields<'_>, metadata: &Metadata) -> Result<String, Malformed> {
     let status = root.optional_object("status")?;
-    let told = status.as_ref().map_or(Ok(None), |status| status.optional_str("volumeName"))?.unwrap_or_default();
+    let reported = status.as_ref().map_or(Ok(None), |status| status.optional_str("volumeName"))?.unwrap_or_default();
     let label = metadata.labels.get("backup-volume").map_or("", String::as_str);
-    Ok(if told.is_empty() { label } else { told }.to_owned())
+    Ok(if reported.is_empty() { label } else { reported }.to_owned())
 }
 
 fn cluster(root: &Fields<'_>, metadata: &Metadata) -> Result<String, Malformed> {

@@ -14,7 +14,7 @@ pub struct CanaryPod {
     /// The termination message of its container; empty before its end.
     pub output: String,
     /// Reasons and messages of the pod and of its container, as far as there are any: why it waits or ended.
-    pub why: Vec<String>,
+    pub reasons: Vec<String>,
 }
 
 impl Source for CanaryPod {
@@ -36,10 +36,10 @@ impl Source for CanaryPod {
                 (waiting, terminated) = (state.optional_object("waiting")?, state.optional_object("terminated")?);
             }
         }
-        let mut why = Vec::new();
+        let mut reasons = Vec::new();
         for part in std::iter::once(&status).chain(&waiting).chain(&terminated) {
             for key in ["reason", "message"] {
-                why.extend(part.optional_str(key)?.map(str::to_owned));
+                reasons.extend(part.optional_str(key)?.map(str::to_owned));
             }
         }
         let output = terminated.map_or(Ok(None), |terminated| terminated.optional_str("message"))?;
@@ -47,7 +47,7 @@ impl Source for CanaryPod {
             metadata: Metadata::of(root)?,
             phase: status.optional_str("phase")?.unwrap_or_default().to_owned(),
             output: output.unwrap_or_default().to_owned(),
-            why,
+            reasons,
         })
     }
 }

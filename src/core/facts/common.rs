@@ -32,7 +32,7 @@ pub struct Metadata {
 
 impl Metadata {
     /// Prefixes of annotations that are kept; the others can be tens of kilobytes an object.
-    pub const KEPT_ANNOTATIONS: &'static [&'static str] =
+    pub const RETAINED_ANNOTATIONS: &'static [&'static str] =
         &["maint.dev/", "weave.works/kured", "k3s.io/internal-ip", "etcd.k3s.cattle.io/node-name"];
 
     /// Reads `metadata` of a document.
@@ -41,9 +41,10 @@ impl Metadata {
     /// If the name is missing or a field has the wrong type.
     pub fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
         let metadata = root.object("metadata")?;
-        let is_kept = |name: &str| Self::KEPT_ANNOTATIONS.iter().any(|prefix| name.starts_with(prefix));
+        let is_retained = |name: &str| Self::RETAINED_ANNOTATIONS.iter().any(|prefix| name.starts_with(prefix));
         // A new map: one that was emptied keeps its memory.
-        let annotations = metadata.string_map("annotations")?.into_iter().filter(|(name, _)| is_kept(name)).collect();
+        let annotations =
+            metadata.string_map("annotations")?.into_iter().filter(|(name, _)| is_retained(name)).collect();
         Ok(Self {
             name: metadata.str("name")?.to_owned(),
             namespace: metadata.optional_str("namespace")?.unwrap_or_default().to_owned(),
@@ -67,7 +68,7 @@ impl Metadata {
 /// Of `metadata` only who it is and whether it goes: for kinds that come by the ten thousand, where labels alone would
 /// take more memory than all that gates read.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Identity {
+pub struct MinimalMetadata {
     /// `metadata.name`.
     pub name: String,
     /// `metadata.namespace`.
@@ -76,7 +77,7 @@ pub struct Identity {
     pub deletion_timestamp: Option<Timestamp>,
 }
 
-impl Identity {
+impl MinimalMetadata {
     /// Reads `metadata` of a document, as strictly as [`Metadata::of`].
     pub fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
         let Metadata { name, namespace, deletion_timestamp, .. } = Metadata::of(root)?;
@@ -92,9 +93,9 @@ impl Identity {
 
 /// A map of a few texts, in the order of their keys: a tree takes half a kilobyte for its first entry.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Pairs(Box<[(String, String)]>);
+pub struct SmallMap(Box<[(String, String)]>);
 
-impl Pairs {
+impl SmallMap {
     /// The value of a key.
     #[must_use]
     pub fn get(&self, key: &str) -> Option<&String> {
@@ -107,7 +108,7 @@ impl Pairs {
     }
 }
 
-impl From<BTreeMap<String, String>> for Pairs {
+impl From<BTreeMap<String, String>> for SmallMap {
     fn from(map: BTreeMap<String, String>) -> Self {
         Self(map.into_iter().collect())
     }

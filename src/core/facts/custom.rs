@@ -17,18 +17,18 @@ pub const MAX_ITEMS: usize = 500;
 pub const MAX_NODES: usize = 20;
 
 /// By gate and node; the node is empty for a gate that names none. `NotAsked` is a dump's word that it cannot answer.
-pub type Answers = BTreeMap<(CustomId, String), Observation<Answer>>;
+pub type CustomResults = BTreeMap<(CustomId, String), Observation<CustomResult>>;
 
 /// What was not as a gate wants it; nothing where it holds.
-pub type Answer = Vec<(Reason, Evidence)>;
+pub type CustomResult = Vec<(Reason, Evidence)>;
 
 /// The gates whose answers these sources are.
-pub fn wanted<'a>(settings: &'a Settings, sources: &BTreeSet<SourceId>) -> Vec<&'a CustomGate> {
-    let asked = |gate: &&CustomGate| {
+pub fn gates_for<'a>(settings: &'a Settings, sources: &BTreeSet<SourceId>) -> Vec<&'a CustomGate> {
+    let is_requested = |gate: &&CustomGate| {
         let mut of_it = gate.moments.iter().filter_map(|moment| SourceId::custom_at(*moment));
         gate.policy_in(settings) != Policy::Off && of_it.any(|source| sources.contains(&source))
     };
-    settings.custom.iter().filter(asked).collect()
+    settings.custom.iter().filter(is_requested).collect()
 }
 
 /// An object of any kind, whole but for `metadata.managedFields`.
@@ -63,7 +63,7 @@ impl Source for AnyObject {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        let mut value: Value = root.whole()?;
+        let mut value: Value = root.deserialize()?;
         if let Some(metadata) = value.get_mut("metadata").and_then(Value::as_object_mut) {
             metadata.remove("managedFields");
         }
@@ -74,7 +74,7 @@ impl Source for AnyObject {
 impl Cel {
     /// The row by which its kind is listed.
     #[must_use]
-    pub fn row(&self) -> SourceSpec {
+    pub fn source_spec(&self) -> SourceSpec {
         let api_version = self.api_version.as_str();
         let (group, version) = api_version.split_once('/').unwrap_or(("", api_version));
         let built_in = !group.contains('.') || group.ends_with(".k8s.io");
@@ -100,8 +100,8 @@ impl Cel {
 impl Http {
     /// Judges a response. Its body is never shown.
     #[must_use]
-    pub fn answer(&self, status: u16, body: &[u8]) -> Answer {
-        let url = one_line(self.place());
+    pub fn evaluate(&self, status: u16, body: &[u8]) -> CustomResult {
+        let url = one_line(self.url_without_query());
         let evidence = if status != self.status {
             Evidence::new(url, "status", status.to_string(), self.status.to_string())
         } else if !String::from_utf8_lossy(body).contains(&self.contains) {
@@ -118,33 +118,35 @@ impl PromQl {
     ///
     /// # Errors
     /// If it is no whole instant vector or scalar.
-    pub fn answer(&self, status: u16, body: &[u8]) -> Result<Answer, String> {
-        let odd = |why: &str| format!("Prometheus answered {status}: {}", one_line(why));
-        let document: Value = serde_json::from_slice(body).map_err(|_| odd("no JSON"))?;
+    pub fn evaluate(&self, status: u16, body: &[u8]) -> Result<CustomResult, String> {
+        let invalid = |why: &str| format!("Prometheus answered {status}: {}", one_line(why));
+        let document: Value = serde_json::from_slice(body).map_err(|_| invalid("no JSON"))?;
         if status != 200 || document["status"] != "success" {
-            return Err(odd(document["error"].as_str().unwrap_or("no success")));
+            return Err(invalid(document["error"].as_str().unwrap_or("no success")));
         }
         // This is how a store that did not answer is told: the series that would say no may be missing.
         if document["warnings"].get(0).is_some() || document["isPartial"] == true {
-            return Err(odd(document["warnings"][0].as_str().unwrap_or("a part only")));
+            return Err(invalid(document["warnings"][0].as_str().unwrap_or("a part only")));
         }
         let result = &document["data"]["result"];
         let samples: Vec<(&Value, &Value)> = match (document["data"]["resultType"].as_str(), result.as_array()) {
             (Some("vector"), Some(all)) if all.len() > MAX_ITEMS => {
-                return Err(odd(&format!("more than {MAX_ITEMS} samples")));
+                return Err(invalid(&format!("more than {MAX_ITEMS} samples")));
             }
             (Some("vector"), Some(all)) => all.iter().map(|one| (&one["metric"], &one["value"][1])).collect(),
             (Some("scalar"), Some(_)) => vec![(&Value::Null, &result[1])],
-            _ => return Err(odd("neither an instant vector nor a scalar")),
+            _ => return Err(invalid("neither an instant vector nor a scalar")),
         };
         if samples.is_empty() && self.expect == Expect::Ones {
             return Ok(vec![(Reason::CustomGateSelectorEmpty, Evidence::new("the query", "samples", "0", ">= 1"))]);
         }
-        let mut faults = Answer::new();
+        let mut faults = CustomResult::new();
         for (labels, value) in samples {
-            let number: f64 =
-                value.as_str().and_then(|text| text.parse().ok()).ok_or_else(|| odd("a sample without a number"))?;
-            let wanted = match self.expect {
+            let number: f64 = value
+                .as_str()
+                .and_then(|text| text.parse().ok())
+                .ok_or_else(|| invalid("a sample without a number"))?;
+            let expected = match self.expect {
                 Expect::Ones if number.total_cmp(&1.0).is_eq() => continue,
                 Expect::Ones => "1",
                 Expect::Nothing => "no sample",
@@ -152,7 +154,7 @@ impl PromQl {
             let labels: Vec<String> =
                 labels.as_object().into_iter().flatten().map(|(key, value)| format!("{key}={value}")).collect();
             let series = one_line(&format!("series {{{}}}", labels.join(",")));
-            faults.push((Reason::CustomGateFalse, Evidence::new(series, "value", number.to_string(), wanted)));
+            faults.push((Reason::CustomGateFalse, Evidence::new(series, "value", number.to_string(), expected)));
         }
         // A Prometheus keeps no order, and a finding must not change by itself.
         faults.sort_by(|a, b| a.1.object.cmp(&b.1.object));
@@ -173,13 +175,13 @@ mod tests {
         json!({"status": "success", "data": {"resultType": "vector", "result": samples}})
     }
 
-    fn told(expect: Expect, status: u16, body: &str) -> &'static str {
-        let answer = PromQl { url: String::new(), query: String::new(), expect }.answer(status, body.as_bytes());
-        answer.map_or("error", |faults| faults.first().map_or("holds", |(reason, _)| reason.as_str()))
+    fn outcome(expect: Expect, status: u16, body: &str) -> &'static str {
+        let result = PromQl { url: String::new(), query: String::new(), expect }.evaluate(status, body.as_bytes());
+        result.map_or("error", |faults| faults.first().map_or("holds", |(reason, _)| reason.as_str()))
     }
 
     #[test]
-    fn only_a_whole_answer_of_a_prometheus_holds() {
+    fn only_a_complete_prometheus_response_passes() {
         let mut partial = vector(&[]);
         partial["warnings"] = json!(["a store is away"]);
         let of_type =
@@ -201,20 +203,24 @@ mod tests {
         ];
         for (body, ones, nothing) in rows {
             let body = body.to_string();
-            assert_eq!((told(Expect::Ones, 200, &body), told(Expect::Nothing, 200, &body)), (ones, nothing), "{body}");
-            assert_eq!(told(Expect::Nothing, 503, &body), "error");
+            assert_eq!(
+                (outcome(Expect::Ones, 200, &body), outcome(Expect::Nothing, 200, &body)),
+                (ones, nothing),
+                "{body}"
+            );
+            assert_eq!(outcome(Expect::Nothing, 503, &body), "error");
         }
-        assert_eq!(told(Expect::Nothing, 200, &"[".repeat(100_000)), "error");
-        for (deed, spoilt) in mutations(&vector(&["0"])) {
-            assert_ne!(told(Expect::Ones, 200, &spoilt.to_string()), "holds", "{deed}");
+        assert_eq!(outcome(Expect::Nothing, 200, &"[".repeat(100_000)), "error");
+        for (mutation, mutated) in mutations(&vector(&["0"])) {
+            assert_ne!(outcome(Expect::Ones, 200, &mutated.to_string()), "holds", "{mutation}");
         }
     }
 
     #[test]
-    fn a_probe_wants_its_status_and_its_text() {
+    fn http_check_requires_status_and_text() {
         let probe = Http { url: "http://a".to_owned(), status: 200, contains: "ONLINE".to_owned() };
-        assert_eq!(probe.answer(200, b"\xff ONLINE"), []);
-        assert_eq!(probe.answer(302, b"ONLINE")[0].1.field, "status");
-        assert_eq!(probe.answer(200, b"")[0].1.field, "body");
+        assert_eq!(probe.evaluate(200, b"\xff ONLINE"), []);
+        assert_eq!(probe.evaluate(302, b"ONLINE")[0].1.field, "status");
+        assert_eq!(probe.evaluate(200, b"")[0].1.field, "body");
     }
 }

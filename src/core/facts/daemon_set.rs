@@ -167,7 +167,7 @@ mod tests {
     use crate::facts::Item;
 
     #[test]
-    fn what_kureds_flags_come_from_is_read() {
+    fn decodes_the_sources_of_kured_flags() {
         let document = json!({
             "metadata": {
                 "name": "kured", "namespace": "kube-system", "generation": 4,

@@ -6,7 +6,7 @@ use crate::api::SourceId;
 
 /// What both kinds say of themselves (kstatus).
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Reconciled {
+pub struct FluxObject {
     /// Name, namespace, labels, generation, deletion.
     pub metadata: Metadata,
     /// `spec.suspend`: unset means false (KustomizationSpec, HelmReleaseSpec).
@@ -19,7 +19,7 @@ pub struct Reconciled {
 
 /// How it stands with one of them.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Standing<'a> {
+pub enum FluxState<'a> {
     /// Ready, and of the present specification.
     Ready,
     /// Nobody reconciles it until a person says so.
@@ -30,7 +30,7 @@ pub enum Standing<'a> {
     Failing(&'a Condition),
 }
 
-impl Reconciled {
+impl FluxObject {
     fn of(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (spec, status) = (root.object("spec")?, root.optional_object("status")?);
         Ok(Self {
@@ -50,20 +50,20 @@ impl Reconciled {
     /// How it stands. One that is suspended says nothing of now by its conditions; one whose generation is not the
     /// observed one says nothing of its present specification.
     #[must_use]
-    pub fn standing(&self) -> Standing<'_> {
+    pub fn state(&self) -> FluxState<'_> {
         let ready = self.condition("Ready");
         let stalled = self.condition("Stalled").filter(|one| one.status == TriState::True);
         if self.suspended {
-            Standing::Suspended
+            FluxState::Suspended
         } else if let Some(stalled) = stalled {
-            Standing::Failing(ready.filter(|one| one.status == TriState::False).unwrap_or(stalled))
+            FluxState::Failing(ready.filter(|one| one.status == TriState::False).unwrap_or(stalled))
         } else if self.observed_generation.is_none() || self.observed_generation != self.metadata.generation {
-            Standing::Reconciling(ready)
+            FluxState::Reconciling(ready)
         } else {
             match ready {
-                Some(ready) if ready.status == TriState::True => Standing::Ready,
-                Some(ready) if ready.status == TriState::False => Standing::Failing(ready),
-                other => Standing::Reconciling(other),
+                Some(ready) if ready.status == TriState::True => FluxState::Ready,
+                Some(ready) if ready.status == TriState::False => FluxState::Failing(ready),
+                other => FluxState::Reconciling(other),
             }
         }
     }
@@ -71,7 +71,7 @@ impl Reconciled {
 
 /// A Kustomization.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Kustomization(pub Reconciled);
+pub struct Kustomization(pub FluxObject);
 
 impl Source for Kustomization {
     const SPEC: SourceSpec = SourceSpec {
@@ -87,13 +87,13 @@ impl Source for Kustomization {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        Reconciled::of(root).map(Self)
+        FluxObject::of(root).map(Self)
     }
 }
 
 /// A HelmRelease.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct HelmRelease(pub Reconciled);
+pub struct HelmRelease(pub FluxObject);
 
 impl Source for HelmRelease {
     const SPEC: SourceSpec = SourceSpec {
@@ -109,6 +109,6 @@ impl Source for HelmRelease {
     };
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        Reconciled::of(root).map(Self)
+        FluxObject::of(root).map(Self)
     }
 }

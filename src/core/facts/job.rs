@@ -32,7 +32,7 @@ impl Job {
 
     /// It has a pod, or will have one without anybody's doing: also before its first pod, and between two tries.
     #[must_use]
-    pub fn is_at_work(&self) -> bool {
+    pub fn is_in_progress(&self) -> bool {
         !self.is_finished() && (!self.suspended || self.active > 0)
     }
 }
@@ -70,7 +70,7 @@ mod tests {
     use crate::facts::Item;
 
     #[test]
-    fn only_what_ended_or_is_suspended_is_not_at_work() {
+    fn job_is_in_progress_unless_finished_or_suspended() {
         let condition = |kind: &str, status: &str| json!([{"type": kind, "status": status}]);
         let rows: [(&str, Value, Value, bool); 9] = [
             ("just created", json!({}), json!({}), true),
@@ -83,10 +83,10 @@ mod tests {
             ("suspended", json!({"suspend": true}), json!({"conditions": condition("Suspended", "True")}), false),
             ("suspended, with a pod left", json!({"suspend": true}), json!({"active": 1}), true),
         ];
-        for (row, spec, status, at_work) in rows {
+        for (row, spec, status, in_progress) in rows {
             let document = json!({"metadata": {"name": "j", "namespace": "n"}, "spec": spec, "status": status});
             let Item::Good(job) = Job::item(&document) else { panic!("{row}") };
-            assert_eq!(job.is_at_work(), at_work, "{row}");
+            assert_eq!(job.is_in_progress(), in_progress, "{row}");
         }
     }
 }

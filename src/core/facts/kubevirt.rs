@@ -45,13 +45,13 @@ pub struct MigrationState {
     /// `startTimestamp`
     pub started: Option<Timestamp>,
     /// `endTimestamp` is set, or `completed` or `failed` is true (unset means false).
-    pub over: bool,
+    pub finished: bool,
 }
 
 impl Instance {
     /// It has ended, and only its object is left.
     #[must_use]
-    pub fn is_over(&self) -> bool {
+    pub fn is_finished(&self) -> bool {
         matches!(self.phase.as_str(), "Succeeded" | "Failed")
     }
 
@@ -87,11 +87,11 @@ impl Source for Instance {
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let (spec, status) = (root.object("spec")?, root.object("status")?);
         let migration = status.optional_object("migrationState")?.map(|state| {
-            let over = state.optional_time("endTimestamp")?.is_some()
+            let finished = state.optional_time("endTimestamp")?.is_some()
                 || state.optional_bool("completed")?.unwrap_or(false)
                 || state.optional_bool("failed")?.unwrap_or(false);
             let target_node = text(&state, "targetNode")?;
-            Ok(MigrationState { target_node, started: state.optional_time("startTimestamp")?, over })
+            Ok(MigrationState { target_node, started: state.optional_time("startTimestamp")?, finished })
         });
         Ok(Self {
             metadata: namespaced(root)?,
@@ -118,7 +118,7 @@ pub struct Migration {
 impl Migration {
     /// It is over, well or badly.
     #[must_use]
-    pub fn is_over(&self) -> bool {
+    pub fn is_finished(&self) -> bool {
         matches!(self.phase.as_str(), "Succeeded" | "Failed")
     }
 }

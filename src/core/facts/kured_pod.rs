@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn a_running_pod_tells_what_it_was_started_with() {
+    fn decodes_a_running_pod() {
         let Item::Good(pod) = KuredPod::item(&document()) else { panic!("it can be understood") };
         assert_eq!((pod.node_name.as_deref(), pod.ip.as_deref()), (Some("worker2"), Some("10.42.1.9")));
         assert_eq!((pod.revision.as_deref(), pod.daemon_set.as_deref()), (Some("6f5d"), Some("kured")));
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn ready_is_only_what_runs_and_is_not_on_its_way_out() {
+    fn ready_requires_a_running_pod_that_is_not_terminating() {
         let rows: [(&str, &str, Value); 4] = [
             ("pending", "/status/phase", json!("Pending")),
             ("finished", "/status/phase", json!("Succeeded")),
@@ -131,9 +131,9 @@ mod tests {
             ("odd", "/status/conditions/0/type", json!("Initialized")),
         ];
         for (row, path, value) in rows {
-            let mut bent = document();
-            *bent.pointer_mut(path).expect(row) = value;
-            let Item::Good(pod) = KuredPod::item(&bent) else { panic!("{row}") };
+            let mut mutated = document();
+            *mutated.pointer_mut(path).expect(row) = value;
+            let Item::Good(pod) = KuredPod::item(&mutated) else { panic!("{row}") };
             assert!(!pod.is_ready(), "{row}");
         }
         let mut leaving = document();
@@ -143,12 +143,12 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_or_odd_is_malformed() {
+    fn wrong_types_are_malformed() {
         let rows = [("/spec", "spec"), ("/status", "status"), ("/status/containerStatuses/0/restartCount", "restart")];
         for (path, row) in rows {
-            let mut bent = document();
-            *bent.pointer_mut(path).expect(row) = json!("odd");
-            assert!(matches!(KuredPod::item(&bent), Item::Malformed(_)), "{row}");
+            let mut mutated = document();
+            *mutated.pointer_mut(path).expect(row) = json!("odd");
+            assert!(matches!(KuredPod::item(&mutated), Item::Malformed(_)), "{row}");
         }
     }
 }

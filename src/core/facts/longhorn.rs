@@ -10,7 +10,7 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Fields, Identity, Malformed, Pairs};
+use super::{Condition, Fields, Malformed, MinimalMetadata, SmallMap};
 use crate::api::SourceId;
 
 pub use system::{Attachment, Disk, InstanceManager, Node, Ticket};
@@ -34,7 +34,7 @@ const fn spec(id: SourceId, kind: &'static str, resource: &'static str) -> Sourc
 #[expect(clippy::struct_excessive_bools, reason = "each is a field of its own in the API")]
 pub struct Volume {
     /// Name, deletion.
-    pub metadata: Identity,
+    pub metadata: MinimalMetadata,
     /// `spec.numberOfReplicas`
     pub number_of_replicas: i64,
     /// `spec.size`: bytes, a number written as text in the API.
@@ -90,7 +90,7 @@ impl Source for Volume {
         let kubernetes = status.optional_object("kubernetesStatus")?;
         let kubernetes = kubernetes.as_ref();
         Ok(Self {
-            metadata: Identity::of(root)?,
+            metadata: MinimalMetadata::of(root)?,
             number_of_replicas: number_of_replicas(&spec, &data_layout)?,
             size: bytes(&spec, "size")?.ok_or_else(|| spec.malformed("size", "is missing"))?,
             access_mode: text(&spec, "accessMode")?,
@@ -151,26 +151,26 @@ fn bytes(from: &Fields<'_>, key: &str) -> Result<Option<i64>, Malformed> {
 
 /// At least one: Longhorn's webhook admits 1 to 20. A sharded volume has none and is not judged by replicas.
 fn number_of_replicas(spec: &Fields<'_>, data_layout: &str) -> Result<i64, Malformed> {
-    let wanted = spec.i64("numberOfReplicas")?;
-    if wanted < 1 && data_layout != Volume::SHARDED {
-        return Err(spec.malformed("numberOfReplicas", format!("is {wanted}, wanted at least 1")));
+    let desired = spec.i64("numberOfReplicas")?;
+    if desired < 1 && data_layout != Volume::SHARDED {
+        return Err(spec.malformed("numberOfReplicas", format!("is {desired}, wanted at least 1")));
     }
-    Ok(wanted)
+    Ok(desired)
 }
 
 /// In `spec` since 1.6, in `status` before 1.10: always written in one of them.
 fn eviction_requested(spec: &Fields<'_>, status: Option<&Fields<'_>>) -> Result<bool, Malformed> {
-    let wanted = spec.optional_bool("evictionRequested")?;
+    let desired = spec.optional_bool("evictionRequested")?;
     let old = status.map_or(Ok(None), |status| status.optional_bool("evictionRequested"))?;
-    match (wanted, old) {
+    match (desired, old) {
         (None, None) => Err(spec.malformed("evictionRequested", "is missing, in status too")),
-        (wanted, old) => Ok(wanted == Some(true) || old == Some(true)),
+        (desired, old) => Ok(desired == Some(true) || old == Some(true)),
     }
 }
 
 /// A time that Longhorn always writes, with `""` for "not set": a replica without the key is not understood, since
 /// "never failed" must not be read out of a gap.
-fn written_time(from: &Fields<'_>, key: &str) -> Result<Option<Timestamp>, Malformed> {
+fn required_time(from: &Fields<'_>, key: &str) -> Result<Option<Timestamp>, Malformed> {
     from.str(key)?;
     from.optional_time(key)
 }
@@ -185,7 +185,7 @@ fn claim(kubernetes: &Fields<'_>) -> Result<Option<String>, Malformed> {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Replica {
     /// Name, deletion.
-    pub metadata: Identity,
+    pub metadata: MinimalMetadata,
     /// `spec.volumeName`
     pub volume: String,
     /// `spec.nodeID`; empty while unscheduled.
@@ -209,11 +209,11 @@ impl Source for Replica {
         let spec = root.object("spec")?;
         let status = root.optional_object("status")?;
         Ok(Self {
-            metadata: Identity::of(root)?,
+            metadata: MinimalMetadata::of(root)?,
             volume: spec.str("volumeName")?.to_owned(),
             node: spec.str("nodeID")?.to_owned(),
-            healthy_at: written_time(&spec, "healthyAt")?,
-            failed_at: written_time(&spec, "failedAt")?,
+            healthy_at: required_time(&spec, "healthyAt")?,
+            failed_at: required_time(&spec, "failedAt")?,
             was_used: spec.optional_time("lastHealthyAt")?.is_some() || spec.optional_time("lastFailedAt")?.is_some(),
             disk: text(&spec, "diskID")?,
             eviction_requested: eviction_requested(&spec, status.as_ref())?,
@@ -225,13 +225,13 @@ impl Source for Replica {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Engine {
     /// Name, deletion.
-    pub metadata: Identity,
+    pub metadata: MinimalMetadata,
     /// `spec.volumeName`
     pub volume: String,
     /// `status.replicaModeMap`: RW, WO or ERR by replica name.
-    pub replica_modes: Pairs,
+    pub replica_modes: SmallMap,
     /// `status.currentReplicaAddressMap`: `ip:port` by replica name.
-    pub replica_addresses: Pairs,
+    pub replica_addresses: SmallMap,
     /// `status.currentState`: running, stopped, error ...; empty before the first report.
     pub current_state: String,
     /// `status.currentSize`: bytes, a number written as text in the API; none before the first report.
@@ -291,7 +291,7 @@ impl Source for Engine {
             }
         }
         Ok(Self {
-            metadata: Identity::of(root)?,
+            metadata: MinimalMetadata::of(root)?,
             volume: root.object("spec")?.str("volumeName")?.to_owned(),
             replica_modes: status.string_map("replicaModeMap")?.into(),
             replica_addresses: addresses(&status)?.into(),
@@ -323,7 +323,7 @@ fn bare_address(address: &str) -> &str {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Setting {
     /// Name.
-    pub metadata: Identity,
+    pub metadata: MinimalMetadata,
     /// Top-level `value`; JSON per data engine for some since 1.10.
     pub value: String,
 }
@@ -332,6 +332,6 @@ impl Source for Setting {
     const SPEC: SourceSpec = spec(SourceId::LonghornSettings, "Setting", "settings");
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        Ok(Self { metadata: Identity::of(root)?, value: root.str("value")?.to_owned() })
+        Ok(Self { metadata: MinimalMetadata::of(root)?, value: root.str("value")?.to_owned() })
     }
 }

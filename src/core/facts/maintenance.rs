@@ -18,7 +18,7 @@ pub struct Maintenance {
     /// `status.phase`; no status means Pending, since creating a record drops it.
     pub phase: Lenient<Phase>,
     /// `status.window.opening`: the opening of a window that an unattended run began in.
-    pub opening: Option<String>,
+    pub occurrence: Option<String>,
     /// `metadata.creationTimestamp`, the age of the wish; none in a dump that was made without it.
     pub created: Option<Timestamp>,
     /// `spec.trigger`: `manual` or `unattended`.
@@ -44,7 +44,7 @@ pub struct Maintenance {
 }
 
 /// One of `status.findings`. It only dates what is found anyway, so that an odd one is passed over.
-fn dated(finding: &Fields<'_>) -> Option<((String, String, String), Timestamp)> {
+fn finding_start(finding: &Fields<'_>) -> Option<((String, String, String), Timestamp)> {
     let object = finding.objects("evidence").ok()?.first()?.str("object").ok()?;
     let key = (finding.str("gate").ok()?.to_owned(), finding.str("reason").ok()?.to_owned(), object.to_owned());
     Some((key, finding.optional_time("since").ok()??))
@@ -76,7 +76,7 @@ impl Source for Maintenance {
         let status = root.optional_object("status")?;
         let phase = status.as_ref().map_or(Ok(None), |status| status.optional_str("phase"))?;
         let window = status.as_ref().map_or(Ok(None), |status| status.optional_object("window"))?;
-        let opening = window.as_ref().map_or(Ok(None), |window| window.optional_str("opening"))?;
+        let occurrence = window.as_ref().map_or(Ok(None), |window| window.optional_str("opening"))?;
         let spec = root.object("spec")?;
         let text = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_str(key));
         let time = |key: &str| status.as_ref().map_or(Ok(None), |status| status.optional_time(key));
@@ -95,13 +95,13 @@ impl Source for Maintenance {
             outcome: text("outcome")?.unwrap_or_default().to_owned(),
             step_started: time("stepStartedAt")?,
             held_at: time("heldAt")?,
-            waits_since: findings.iter().filter_map(dated).collect(),
+            waits_since: findings.iter().filter_map(finding_start).collect(),
             workload_namespaces: workloads
                 .iter()
                 .map(|one| one.str("namespace").map(str::to_owned))
                 .collect::<Result<_, _>>()?,
             phase: phase.unwrap_or("Pending").into(),
-            opening: opening.map(str::to_owned),
+            occurrence: occurrence.map(str::to_owned),
         })
     }
 }
@@ -135,10 +135,10 @@ impl MaintenanceReport {
 }
 
 fn accepted_by(spec: &Fields<'_>, check: Option<&Fields<'_>>) -> Result<Option<String>, Malformed> {
-    let Some(word) = spec.optional_object("accepted")? else { return Ok(None) };
+    let Some(acceptance) = spec.optional_object("accepted")? else { return Ok(None) };
     let round = check.map_or(Ok(Some(0)), |check| check.optional_i64("round"))?;
-    let holds = round.is_some() && word.optional_i64("round")? == round;
-    Ok(holds.then_some(word.str("by")?.to_owned()))
+    let is_current = round.is_some() && acceptance.optional_i64("round")? == round;
+    Ok(is_current.then_some(acceptance.str("by")?.to_owned()))
 }
 
 impl Source for MaintenanceReport {

@@ -4,14 +4,14 @@ use super::{Facts, Item, Listed, Node, Observation};
 use crate::api::source_table;
 
 /// What was asked for anew replaces what was known, also where it could not be read: what is unknown stays so.
-fn renew<T>(known: &mut Observation<T>, newer: Observation<T>) {
+fn refresh<T>(known: &mut Observation<T>, newer: Observation<T>) {
     if !matches!(newer, Observation::NotAsked) {
         *known = newer;
     }
 }
 
 /// Replaces one node. The time stays that of the others, which is the older one.
-fn renew_node(known: &mut Listed<Node>, newer: Listed<Node>, name: &str) {
+fn refresh_node(known: &mut Listed<Node>, newer: Listed<Node>, name: &str) {
     let is_it = |item: &Item<Node>| match item {
         Item::Good(node) => node.metadata.name == name,
         Item::Malformed(bad) => bad.object == format!("Node {name}"),
@@ -23,7 +23,7 @@ fn renew_node(known: &mut Listed<Node>, newer: Listed<Node>, name: &str) {
         }
         // One node is not all of them.
         (_, Observation::Known { .. }) => {}
-        (known, newer) => renew(known, newer),
+        (known, newer) => refresh(known, newer),
     }
 }
 
@@ -34,12 +34,12 @@ macro_rules! declare_overlay {
             /// stayed ages as before.
             pub fn overlay(&mut self, mut newer: Self, node: &str) {
                 // `take` leaves `NotAsked`, which `renew` ignores below.
-                renew_node(&mut self.nodes, std::mem::take(&mut newer.nodes), node);
+                refresh_node(&mut self.nodes, std::mem::take(&mut newer.nodes), node);
                 let Self { $($field,)* api_servers, matrix, alerts, custom } = newer;
-                $(renew(&mut self.$field, $field);)*
-                renew(&mut self.api_servers, api_servers);
-                renew(&mut self.matrix, matrix);
-                renew(&mut self.alerts, alerts);
+                $(refresh(&mut self.$field, $field);)*
+                refresh(&mut self.api_servers, api_servers);
+                refresh(&mut self.matrix, matrix);
+                refresh(&mut self.alerts, alerts);
                 self.custom.extend(custom);
             }
         }
@@ -55,7 +55,7 @@ mod tests {
     use crate::facts::{FailureKind, Source as _};
 
     #[test]
-    fn what_was_asked_anew_counts_also_where_it_failed() {
+    fn refreshed_sources_replace_old_ones_even_on_failure() {
         fn known<T>(time: &str) -> Listed<T> {
             Observation::Known { value: Vec::new(), at: time.parse().expect("a time") }
         }
@@ -85,7 +85,7 @@ mod tests {
                 "status": {"nodeInfo": {"bootID": "b"}}}))
         };
         let listed = |items: Vec<Item<Node>>, seconds: u8| Observation::Known { value: items, at: at(seconds) };
-        let odd = || Node::item(&json!({"metadata": {"name": "n1"}}));
+        let malformed = || Node::item(&json!({"metadata": {"name": "n1"}}));
         let failed = || Observation::Failed { kind: FailureKind::Timeout, detail: "no answer".to_owned(), at: at(5) };
         let before = || listed(vec![node("n1", false), node("n2", false)], 0);
         let rows = [
@@ -96,10 +96,10 @@ mod tests {
                 listed(vec![node("n2", false), node("n1", true)], 0),
             ),
             ("gone", before(), listed(vec![], 5), listed(vec![node("n2", false)], 0)),
-            ("not understood", before(), listed(vec![odd()], 5), listed(vec![node("n2", false), odd()], 0)),
+            ("not understood", before(), listed(vec![malformed()], 5), listed(vec![node("n2", false), malformed()], 0)),
             (
                 "understood again",
-                listed(vec![odd()], 0),
+                listed(vec![malformed()], 0),
                 listed(vec![node("n1", true)], 5),
                 listed(vec![node("n1", true)], 0),
             ),
@@ -112,10 +112,10 @@ mod tests {
             ("not read", before(), failed(), failed()),
             ("the others are not known", failed(), listed(vec![node("n1", true)], 5), failed()),
         ];
-        for (row, known, newer, wanted) in rows {
+        for (row, known, newer, expected) in rows {
             let mut facts = Facts { nodes: known, ..Facts::default() };
             facts.overlay(Facts { nodes: newer, ..Facts::default() }, "n1");
-            assert_eq!(facts.nodes, wanted, "{row}");
+            assert_eq!(facts.nodes, expected, "{row}");
         }
     }
 }

@@ -1,14 +1,14 @@
 //! Pods: those of the DNS namespace, those on the target, and the ones that act on a node.
 
 mod diagnosis;
-mod place;
+mod placement;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Condition, Demand, Fields, Malformed, Metadata, OwnerReference, TriState};
+use super::{Condition, Fields, Malformed, Metadata, OwnerReference, PodRequirements, TriState};
 use crate::api::{SourceId, names};
 
 pub use diagnosis::{Cause, Diagnosis, Exit};
-pub use place::{EmptyDir, Place};
+pub use placement::{EmptyDir, Placement};
 
 /// `spec.terminationGracePeriodSeconds` of a pod that does not say.
 const DEFAULT_GRACE_SECONDS: i64 = 30;
@@ -43,9 +43,9 @@ pub struct Pod {
     /// `metadata.deletionGracePeriodSeconds`, once it is ending.
     pub deletion_grace_seconds: Option<i64>,
     /// What ties it to its node, and what is lost when it goes.
-    pub place: Place,
+    pub placement: Placement,
     /// What it needs of a node; none where that cannot be understood.
-    pub demand: Option<Demand>,
+    pub demand: Option<PodRequirements>,
     /// `spec.restartPolicy` is `Always`: the pod is a service, not a task that ends.
     pub restarts_always: bool,
     /// Why it does not run, or why it failed before.
@@ -117,12 +117,12 @@ impl Pod {
     /// Condition Ready is True, and it is not being deleted.
     #[must_use]
     pub fn is_ready(&self) -> bool {
-        self.says_ready() && !self.is_ending() && !self.is_finished()
+        self.has_ready_condition() && !self.is_terminating() && !self.is_finished()
     }
 
     /// Condition Ready is True, whatever else: what the eviction API asks.
     #[must_use]
-    pub fn says_ready(&self) -> bool {
+    pub fn has_ready_condition(&self) -> bool {
         self.conditions.iter().any(|one| one.kind == "Ready" && one.status == TriState::True)
     }
 
@@ -130,21 +130,21 @@ impl Pod {
     /// has one, or was not tried yet.
     #[must_use]
     pub fn unschedulable(&self) -> Option<&str> {
-        let says = |one: &&Condition| {
+        let is_unschedulable = |one: &&Condition| {
             one.kind == "PodScheduled" && one.status == TriState::False && one.reason == "Unschedulable"
         };
-        let waits = self.node_name.is_none() && !self.is_ending() && !self.is_finished();
-        self.conditions.iter().find(says).filter(|_| waits).map(|one| one.message.as_str())
+        let waits = self.node_name.is_none() && !self.is_terminating() && !self.is_finished();
+        self.conditions.iter().find(is_unschedulable).filter(|_| waits).map(|one| one.message.as_str())
     }
 
     /// Why it is not Ready, for a message.
     #[must_use]
-    pub fn why_not_ready(&self) -> String {
+    pub fn not_ready_reason(&self) -> String {
         if let Some(message) = self.unschedulable() {
             return Cause { reason: "Unschedulable".to_owned(), message: message.to_owned() }.to_string();
         }
         match self.diagnosis.as_deref() {
-            _ if self.is_ending() => "Terminating".to_owned(),
+            _ if self.is_terminating() => "Terminating".to_owned(),
             Some(Diagnosis { waiting: Some(cause), exit: Some(exit), .. }) if cause.reason == "CrashLoopBackOff" => {
                 format!("CrashLoopBackOff, exit code {}: {}", exit.code, exit.cause)
             }
@@ -165,13 +165,13 @@ impl Pod {
 
     /// It is being deleted.
     #[must_use]
-    pub const fn is_ending(&self) -> bool {
+    pub const fn is_terminating(&self) -> bool {
         self.metadata.deletion_timestamp.is_some()
     }
 
     /// Its controller is of this kind.
     #[must_use]
-    pub fn is_of(&self, kind: &str) -> bool {
+    pub fn is_controlled_by(&self, kind: &str) -> bool {
         self.controller.as_ref().is_some_and(|controller| controller.kind == kind)
     }
 
@@ -218,8 +218,8 @@ impl Source for Pod {
             priority_class: spec.optional_str("priorityClassName")?.map(str::to_owned),
             grace_seconds: spec.optional_i64("terminationGracePeriodSeconds")?.unwrap_or(DEFAULT_GRACE_SECONDS),
             deletion_grace_seconds: metadata.optional_i64("deletionGracePeriodSeconds")?,
-            place: Place::of(&spec)?,
-            demand: Demand::of(&spec).ok(),
+            placement: Placement::of(&spec)?,
+            demand: PodRequirements::of(&spec).ok(),
             restarts_always: spec.optional_str("restartPolicy")? == Some("Always"),
             diagnosis: Diagnosis::of(&status)?,
         })

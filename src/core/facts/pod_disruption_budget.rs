@@ -68,7 +68,7 @@ impl PodDisruptionBudget {
     /// `status.observedGeneration` as it was (`failSafe`, kubernetes/kubernetes `disruption.go`), so that a budget that was
     /// never computed has none for ever: while its spec was never changed either, the failure is that of this spec.
     #[must_use]
-    pub fn fails_as_it_is(&self) -> bool {
+    pub fn is_failure_current(&self) -> bool {
         self.is_observed() || self.metadata.generation == Some(1)
     }
 
@@ -103,8 +103,8 @@ impl Source for PodDisruptionBudget {
             metadata: Metadata::of(root)?,
             owners: OwnerReference::list(&root.object("metadata")?)?,
             selector: selector.as_ref().map(LabelSelector::of).transpose()?,
-            min_available: spec.optional_number_or_text("minAvailable")?,
-            max_unavailable: spec.optional_number_or_text("maxUnavailable")?,
+            min_available: spec.optional_int_or_string("minAvailable")?,
+            max_unavailable: spec.optional_int_or_string("maxUnavailable")?,
             unhealthy_policy: match spec.optional_str("unhealthyPodEvictionPolicy")? {
                 // Unset means IfHealthyBudget (KEP-3017).
                 None | Some("" | "IfHealthyBudget") => UnhealthyPolicy::IfHealthyBudget,
@@ -145,7 +145,7 @@ mod tests {
     }
 
     #[test]
-    fn a_null_selector_matches_nothing_and_an_empty_one_its_whole_namespace() {
+    fn null_selector_matches_nothing_and_empty_matches_all() {
         let labels = json!({"app": "web", "tier": "front"});
         let rows = [
             ("null", json!({"selector": null}), false),
@@ -180,20 +180,20 @@ mod tests {
                 false,
             ),
         ];
-        for (row, spec, wanted) in rows {
+        for (row, spec, expected) in rows {
             let budget = budget(spec);
             let pod = |namespace: &str| Metadata {
                 namespace: namespace.to_owned(),
                 labels: serde_json::from_value(labels.clone()).expect("labels"),
                 ..Metadata::default()
             };
-            assert_eq!(budget.covers(&pod("shop")), wanted, "{row}");
+            assert_eq!(budget.covers(&pod("shop")), expected, "{row}");
             assert!(!budget.covers(&pod("other")), "{row}: another namespace");
         }
     }
 
     #[test]
-    fn what_a_drain_needs_of_a_budget_is_read() {
+    fn decodes_the_fields_that_a_drain_needs() {
         let found = budget(json!({"minAvailable": "50%", "maxUnavailable": 1, "unhealthyPodEvictionPolicy": "Later"}));
         assert_eq!(found.min_available.as_deref(), Some("50%"));
         assert_eq!(found.max_unavailable.as_deref(), Some("1"));
@@ -204,9 +204,9 @@ mod tests {
         let stale = PodDisruptionBudget { observed_generation: Some(2), ..found.clone() };
         let never = PodDisruptionBudget { observed_generation: None, ..found };
         assert!(!stale.is_observed() && !never.is_observed());
-        assert!(!stale.fails_as_it_is() && !never.fails_as_it_is(), "the failure may be that of another spec");
+        assert!(!stale.is_failure_current() && !never.is_failure_current(), "the failure may be that of another spec");
         let first = Metadata { generation: Some(1), ..never.metadata.clone() };
         let first = PodDisruptionBudget { metadata: first, ..never };
-        assert!(!first.is_observed() && first.fails_as_it_is(), "there was no other spec");
+        assert!(!first.is_observed() && first.is_failure_current(), "there was no other spec");
     }
 }

@@ -27,7 +27,7 @@ impl PodSelector {
     pub fn of_daemon_sets(
         daemon_sets: &Listed<DaemonSet>,
         whose: &str,
-        is: impl Fn(&DaemonSet) -> bool,
+        is_match: impl Fn(&DaemonSet) -> bool,
     ) -> Result<Vec<Self>, (FailureKind, String)> {
         let items = match daemon_sets {
             Observation::Known { value, .. } => value,
@@ -43,7 +43,7 @@ impl PodSelector {
         let mut found = BTreeSet::new();
         for item in items {
             match item {
-                Item::Good(daemon_set) if is(daemon_set) => {
+                Item::Good(daemon_set) if is_match(daemon_set) => {
                     let namespace = daemon_set.metadata.namespace.clone();
                     found.insert(Self { namespace, labels: daemon_set.selector.clone() });
                 }

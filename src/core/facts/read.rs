@@ -32,7 +32,7 @@ impl<'a> Fields<'a> {
     fn of(object: &'a str, path: String, value: &'a Value) -> Result<Self, Malformed> {
         match value {
             Value::Object(map) => Ok(Self { object, path, map }),
-            other => Err(Malformed { object: object.to_owned(), path, problem: wrong(other, "an object") }),
+            other => Err(Malformed { object: object.to_owned(), path, problem: type_mismatch(other, "an object") }),
         }
     }
 
@@ -50,7 +50,7 @@ impl<'a> Fields<'a> {
     ///
     /// # Errors
     /// If it does not fit.
-    pub fn whole<T: Deserialize<'a>>(&self) -> Result<T, Malformed> {
+    pub fn deserialize<T: Deserialize<'a>>(&self) -> Result<T, Malformed> {
         T::deserialize(self.map).map_err(|error| self.malformed("(whole object)", error.to_string()))
     }
 
@@ -61,12 +61,12 @@ impl<'a> Fields<'a> {
     fn typed<T>(
         &self,
         key: &str,
-        wanted: &str,
+        expected: &str,
         take: impl FnOnce(&'a Value) -> Option<T>,
     ) -> Result<Option<T>, Malformed> {
         match self.get(key) {
             None => Ok(None),
-            Some(value) => take(value).map(Some).ok_or_else(|| self.malformed(key, wrong(value, wanted))),
+            Some(value) => take(value).map(Some).ok_or_else(|| self.malformed(key, type_mismatch(value, expected))),
         }
     }
 
@@ -135,7 +135,7 @@ impl<'a> Fields<'a> {
     }
 
     /// A whole number or text, as `IntOrString` fields are, in words; or not set.
-    pub fn optional_number_or_text(&self, key: &str) -> Result<Option<String>, Malformed> {
+    pub fn optional_int_or_string(&self, key: &str) -> Result<Option<String>, Malformed> {
         let text =
             |value: &Value| value.as_i64().map(|number| number.to_string()).or(value.as_str().map(str::to_owned));
         self.typed(key, "a whole number or text", text)
@@ -156,7 +156,9 @@ impl<'a> Fields<'a> {
         let list = self.typed(key, "a list", Value::as_array)?;
         list.into_iter()
             .flatten()
-            .map(|value| value.as_str().map(str::to_owned).ok_or_else(|| self.malformed(key, wrong(value, "text"))))
+            .map(|value| {
+                value.as_str().map(str::to_owned).ok_or_else(|| self.malformed(key, type_mismatch(value, "text")))
+            })
             .collect()
     }
 
@@ -166,7 +168,7 @@ impl<'a> Fields<'a> {
         map.iter()
             .map(|(name, value)| match value.as_str() {
                 Some(text) => Ok((name.clone(), text.to_owned())),
-                None => Err(self.malformed(&format!("{key}.{name}"), wrong(value, "text"))),
+                None => Err(self.malformed(&format!("{key}.{name}"), type_mismatch(value, "text"))),
             })
             .collect()
     }
@@ -189,7 +191,7 @@ impl<'a> Fields<'a> {
     }
 }
 
-fn wrong(value: &Value, wanted: &str) -> String {
+fn type_mismatch(value: &Value, expected: &str) -> String {
     let found = match value {
         Value::Null => "null",
         Value::Bool(_) => "a boolean",
@@ -198,7 +200,7 @@ fn wrong(value: &Value, wanted: &str) -> String {
         Value::Array(_) => "a list",
         Value::Object(_) => "an object",
     };
-    format!("is {found}, wanted {wanted}")
+    format!("is {found}, wanted {expected}")
 }
 
 #[cfg(test)]
@@ -207,7 +209,7 @@ mod tests {
     use serde_json::json;
 
     #[test]
-    fn missing_null_and_odd_types_are_told_apart() {
+    fn distinguishes_missing_null_and_wrong_types() {
         let document = json!({"spec": {"null": null, "text": "x", "flag": false}});
         let root = Fields::root("Node a", &document).expect("an object");
         let spec = root.object("spec").expect("there");

@@ -17,8 +17,8 @@ pub struct Resources {
 impl Resources {
     /// Reads a ResourceList; what it does not name is 0.
     pub(super) fn of(list: &Fields<'_>) -> Result<Self, Malformed> {
-        let read = |key: &str, scale: f64| match list.optional_number_or_text(key)? {
-            Some(text) => quantity(&text, scale).ok_or_else(|| list.malformed(key, "is no quantity")),
+        let read = |key: &str, scale: f64| match list.optional_int_or_string(key)? {
+            Some(text) => parse_quantity(&text, scale).ok_or_else(|| list.malformed(key, "is no quantity")),
             None => Ok(0),
         };
         Ok(Self { millicores: read("cpu", 1e3)?, bytes: read("memory", 1.0)? })
@@ -26,13 +26,13 @@ impl Resources {
 
     /// Each of the two combined with its like.
     #[must_use]
-    pub fn with(self, other: Self, combine: fn(u64, u64) -> u64) -> Self {
+    pub fn combine(self, other: Self, combine: fn(u64, u64) -> u64) -> Self {
         Self { millicores: combine(self.millicores, other.millicores), bytes: combine(self.bytes, other.bytes) }
     }
 
     /// Whether there is enough of both.
     #[must_use]
-    pub const fn holds(self, wanted: Self) -> bool {
+    pub const fn can_fit(self, wanted: Self) -> bool {
         self.millicores >= wanted.millicores && self.bytes >= wanted.bytes
     }
 }
@@ -49,7 +49,7 @@ impl fmt::Display for Resources {
     clippy::cast_sign_loss,
     reason = "it is not negative, and the cast saturates"
 )]
-fn quantity(text: &str, scale: f64) -> Option<u64> {
+fn parse_quantity(text: &str, scale: f64) -> Option<u64> {
     let number = text.trim_end_matches(|sign: char| sign.is_ascii_alphabetic());
     let suffix = text.strip_prefix(number)?;
     let power = |all: &[&str], first: i32| all.iter().zip(first..).find(|(one, _)| **one == suffix).map(|(_, at)| at);
@@ -61,7 +61,7 @@ fn quantity(text: &str, scale: f64) -> Option<u64> {
 
 /// What a pod needs of a node.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Demand {
+pub struct PodRequirements {
     /// Its requests as the scheduler counts them.
     pub requests: Resources,
     /// `spec.nodeSelector`
@@ -70,20 +70,20 @@ pub struct Demand {
     pub tolerated: Vec<String>,
 }
 
-impl Demand {
+impl PodRequirements {
     /// Reads a pod's `spec`.
     pub(super) fn of(spec: &Fields<'_>) -> Result<Self, Malformed> {
         // Init containers run one after the other, each beside the sidecars that were started before it.
-        let (mut lasting, mut peak) = (Resources::default(), requests(spec)?);
+        let (mut long_running, mut peak) = (Resources::default(), requests(spec)?);
         for container in spec.objects("initContainers")? {
-            let meanwhile = lasting.with(requests(&container)?, u64::saturating_add);
-            peak = peak.with(meanwhile, u64::max);
+            let concurrent = long_running.combine(requests(&container)?, u64::saturating_add);
+            peak = peak.combine(concurrent, u64::max);
             if container.optional_str("restartPolicy")? == Some("Always") {
-                lasting = meanwhile;
+                long_running = concurrent;
             }
         }
         for container in spec.objects("containers")? {
-            lasting = lasting.with(requests(&container)?, u64::saturating_add);
+            long_running = long_running.combine(requests(&container)?, u64::saturating_add);
         }
         let mut tolerated = Vec::new();
         for toleration in spec.objects("tolerations")? {
@@ -91,16 +91,17 @@ impl Demand {
                 tolerated.push(toleration.optional_str("key")?.unwrap_or_default().to_owned());
             }
         }
-        let requests = lasting.with(peak, u64::max).with(list(spec, "overhead")?, u64::saturating_add);
+        let requests =
+            long_running.combine(peak, u64::max).combine(resource_list(spec, "overhead")?, u64::saturating_add);
         Ok(Self { requests, node_selector: spec.string_map("nodeSelector")?, tolerated })
     }
 }
 
 fn requests(of: &Fields<'_>) -> Result<Resources, Malformed> {
-    of.optional_object("resources")?.map_or(Ok(Resources::default()), |resources| list(&resources, "requests"))
+    of.optional_object("resources")?.map_or(Ok(Resources::default()), |resources| resource_list(&resources, "requests"))
 }
 
-fn list(of: &Fields<'_>, key: &str) -> Result<Resources, Malformed> {
+fn resource_list(of: &Fields<'_>, key: &str) -> Result<Resources, Malformed> {
     of.optional_object(key)?.map_or(Ok(Resources::default()), |list| Resources::of(&list))
 }
 
@@ -115,21 +116,21 @@ mod tests {
         let rows =
             [("2", 2), ("1.5Gi", 3 << 29), ("129e6", 129_000_000), ("1k", 1_000), ("3000m", 3), ("99E", u64::MAX)];
         for (text, wanted) in rows {
-            assert_eq!(quantity(text, 1.0), Some(wanted), "{text}");
+            assert_eq!(parse_quantity(text, 1.0), Some(wanted), "{text}");
         }
         for text in ["", "Mi", "-1", "1KB", "NaN", "inf", "1 Gi", "\u{e9}"] {
-            assert_eq!(quantity(text, 1.0), None, "{text}");
+            assert_eq!(parse_quantity(text, 1.0), None, "{text}");
         }
     }
 
     #[test]
-    fn init_containers_count_by_their_peak_and_sidecars_for_good() {
-        let asks = |cpu: &str, memory: &str| json!({"resources": {"requests": {"cpu": cpu, "memory": memory}}});
-        let mut sidecar = asks("100m", "10Mi");
+    fn init_containers_count_at_peak_and_sidecars_are_added() {
+        let requesting = |cpu: &str, memory: &str| json!({"resources": {"requests": {"cpu": cpu, "memory": memory}}});
+        let mut sidecar = requesting("100m", "10Mi");
         sidecar["restartPolicy"] = json!("Always");
-        let spec = json!({"initContainers": [sidecar, asks("2", "1Mi")], "overhead": {"cpu": "5m"},
-            "containers": [asks("250m", "100Mi"), asks("250m", "100Mi"), {}]});
-        let demand = Demand::of(&Fields::root("Pod", &spec).expect("an object")).expect("understood");
+        let spec = json!({"initContainers": [sidecar, requesting("2", "1Mi")], "overhead": {"cpu": "5m"},
+            "containers": [requesting("250m", "100Mi"), requesting("250m", "100Mi"), {}]});
+        let demand = PodRequirements::of(&Fields::root("Pod", &spec).expect("an object")).expect("understood");
         assert_eq!(demand.requests.to_string(), "cpu 2105m, memory 210Mi");
     }
 }

@@ -10,7 +10,7 @@ pub trait Source: Sized + Clone + Send + 'static {
     /// The row.
     const SPEC: SourceSpec;
     /// What an object is called that cannot be understood: its kind, unless the decoder serves several.
-    const CALLED: &'static str = Self::SPEC.kind;
+    const DISPLAY_NAME: &'static str = Self::SPEC.kind;
 
     /// Decodes one object.
     ///
@@ -20,7 +20,7 @@ pub trait Source: Sized + Clone + Send + 'static {
 
     /// Decodes one object of a list; what cannot be understood is kept by name.
     fn item(value: &Value) -> Item<Self> {
-        let object = object_name(Self::CALLED, value);
+        let object = object_name(Self::DISPLAY_NAME, value);
         match Fields::root(&object, value).and_then(|root| Self::decode(&root)) {
             Ok(fact) => Item::Good(fact),
             Err(malformed) => Item::Malformed(malformed),

@@ -15,7 +15,7 @@ pub struct StatefulSet {
     pub ready_replicas: i64,
     /// Pods that are not ending, Ready or not: `status.currentReplicas`, and `status.updatedReplicas` while they are of two
     /// revisions (`computeReplicaStatus` of the controller leaves ending pods out of these alone).
-    pub staying_replicas: i64,
+    pub non_terminating_replicas: i64,
 }
 
 impl Source for StatefulSet {
@@ -41,7 +41,7 @@ impl Source for StatefulSet {
             metadata: Metadata::of(root)?,
             replicas: root.object("spec")?.optional_i64("replicas")?.unwrap_or(1),
             ready_replicas: count("readyReplicas")?,
-            staying_replicas: count("currentReplicas")?.saturating_add(updated),
+            non_terminating_replicas: count("currentReplicas")?.saturating_add(updated),
         })
     }
 }

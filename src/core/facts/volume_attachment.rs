@@ -3,14 +3,14 @@
 use jiff::Timestamp;
 
 use super::source::{Namespaces, Source, SourceSpec};
-use super::{Fields, Identity, Malformed};
+use super::{Fields, Malformed, MinimalMetadata};
 use crate::api::SourceId;
 
 /// A VolumeAttachment.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct VolumeAttachment {
     /// Name and deletion.
-    pub metadata: Identity,
+    pub metadata: MinimalMetadata,
     /// `spec.attacher`: the CSI driver.
     pub attacher: String,
     /// `spec.nodeName`
@@ -46,7 +46,7 @@ impl Source for VolumeAttachment {
             return Err(source.malformed("persistentVolumeName", "is missing, and inlineVolumeSpec too"));
         }
         Ok(Self {
-            metadata: Identity::of(root)?,
+            metadata: MinimalMetadata::of(root)?,
             attacher: spec.str("attacher")?.to_owned(),
             node_name: spec.str("nodeName")?.to_owned(),
             persistent_volume,

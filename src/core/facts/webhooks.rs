@@ -8,12 +8,12 @@ use crate::api::SourceId;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Webhooks {
     /// Those of its webhooks that have rules, fail closed and are served inside the cluster.
-    pub closed: Vec<ClosedWebhook>,
+    pub fail_closed: Vec<FailClosedWebhook>,
 }
 
 /// A webhook with `failurePolicy: Fail`.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ClosedWebhook {
+pub struct FailClosedWebhook {
     /// `name`
     pub name: String,
     /// `clientConfig.service.namespace`
@@ -44,7 +44,7 @@ impl Source for Webhooks {
         max_age_seconds: 30,
         built_in: true,
     };
-    const CALLED: &'static str = "webhook configuration";
+    const DISPLAY_NAME: &'static str = "webhook configuration";
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
         let mut closed = Vec::new();
@@ -54,13 +54,13 @@ impl Source for Webhooks {
                 continue;
             }
             if let Some(service) = webhook.object("clientConfig")?.optional_object("service")? {
-                closed.push(ClosedWebhook {
+                closed.push(FailClosedWebhook {
                     name: webhook.str("name")?.to_owned(),
                     namespace: service.str("namespace")?.to_owned(),
                     service: service.str("name")?.to_owned(),
                 });
             }
         }
-        Ok(Self { closed })
+        Ok(Self { fail_closed: closed })
     }
 }

@@ -26,7 +26,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::support::listing::not_asked;
+use super::support::listing::not_queried;
 use super::support::reading::{may_be_a_dump, was_failing};
 use super::{Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
@@ -45,48 +45,48 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 /// Alerts that are meant to fire always, and kured's, which fires because this node is to be maintained.
-const PASSED_OVER: [&str; 3] = ["Watchdog", "InfoInhibitor", "RebootRequired"];
+const ALWAYS_IGNORED: [&str; 3] = ["Watchdog", "InfoInhibitor", "RebootRequired"];
 /// Of the target it says what maint does itself (kubernetes-mixin).
-const OF_THE_TARGET: &str = "KubeNodeUnschedulable";
+const IGNORED_ON_TARGET: &str = "KubeNodeUnschedulable";
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Alerts, input);
     let settings = &input.settings.alerts;
-    let Some((who, _)) = settings.asked() else {
+    let Some((backend, _)) = settings.endpoint() else {
         let message = "neither an Alertmanager nor a Prometheus is configured ([alerts])";
         return draft.not_applicable(Reason::NotInstalled, message);
     };
     let alerts = match draft.read(SourceId::Alerts, &input.facts.alerts) {
         Read::Known(alerts) => alerts,
         Read::Unreadable => return draft.finish(""),
-        Read::NotAsked if may_be_a_dump(input) => {
-            return draft.not_applicable(Reason::NotAsked, format!("only {who} itself can say which alerts fire"));
+        Read::NotQueried if may_be_a_dump(input) => {
+            return draft.not_applicable(Reason::NotAsked, format!("only {backend} itself can say which alerts fire"));
         }
         // It is configured: that there is none is no answer.
-        Read::Absent | Read::NotAsked => not_asked(&mut draft, SourceId::Alerts).unwrap_or_default(),
+        Read::Absent | Read::NotQueried => not_queried(&mut draft, SourceId::Alerts).unwrap_or_default(),
     };
     let count = alerts.len();
-    for alert in alerts.into_iter().filter(|alert| counts(input, alert)) {
-        judge(input, &mut draft, alert);
+    for alert in alerts.into_iter().filter(|alert| is_relevant(input, alert)) {
+        report_alert(input, &mut draft, alert);
     }
-    draft.finish(format!("none of {count} alerts that fire by {who} is in the way"))
+    draft.finish(format!("none of {count} alerts that fire by {backend} is in the way"))
 }
 
-fn counts(input: &GateInput<'_>, alert: &Alert) -> bool {
+fn is_relevant(input: &GateInput<'_>, alert: &Alert) -> bool {
     let (settings, name) = (&input.settings.alerts, alert.name());
     let label = |key: &str| alert.labels.get(key).map(String::as_str);
-    let of_target = name == OF_THE_TARGET && label("node") == Some(input.target);
-    let ignored = PASSED_OVER.contains(&name) || settings.ignore.iter().any(|one| one == name) || of_target;
+    let of_target = name == IGNORED_ON_TARGET && label("node") == Some(input.target);
+    let ignored = ALWAYS_IGNORED.contains(&name) || settings.ignore.iter().any(|one| one == name) || of_target;
     // One without a severity has any.
     let severe = settings.severities.is_empty()
         || label("severity").is_none_or(|severity| settings.severities.iter().any(|one| one == severity));
     !alert.is_own() && !ignored && severe
 }
 
-fn judge(input: &GateInput<'_>, draft: &mut Draft<'_>, alert: &Alert) {
-    let where_ = ["namespace", "node", "instance", "pod"];
+fn report_alert(input: &GateInput<'_>, draft: &mut Draft<'_>, alert: &Alert) {
+    let location_labels = ["namespace", "node", "instance", "pod"];
     let place: Vec<String> =
-        where_.iter().filter_map(|key| Some(format!("{key} {}", alert.labels.get(*key)?))).collect();
+        location_labels.iter().filter_map(|key| Some(format!("{key} {}", alert.labels.get(*key)?))).collect();
     let place = if place.is_empty() { String::new() } else { format!(" ({})", place.join(", ")) };
     let severity = alert.labels.get("severity").map_or_else(String::new, |severity| format!(", {severity}"));
     let message = format!("alert {}{severity} fires{place}", alert.name());

@@ -36,10 +36,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::Timestamp;
 
 use super::support::drain;
-use super::support::storage::{NodeIndex, known_at_start};
+use super::support::storage::{NodeIndex, is_in_baseline};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
-use crate::drain::Class;
+use crate::drain::Disposition;
 use crate::facts::{VolumeAttachment, longhorn};
 
 /// The row of this gate.
@@ -72,7 +72,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let attachments = match draft.read(SourceId::VolumeAttachments, &input.facts.volume_attachments) {
         Read::Known(attachments) => attachments,
         Read::Unreadable => return draft.finish(""),
-        Read::NotAsked => return draft.not_applicable(Reason::NotAsked, "this input holds no VolumeAttachments"),
+        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "this input holds no VolumeAttachments"),
         Read::Absent => {
             // The kind is built in: an API that says otherwise is not understood.
             let evidence = Evidence::new("volume-attachments", "read", "absent", "a list");
@@ -82,18 +82,22 @@ fn check(input: &GateInput<'_>) -> Finding {
     };
     let nodes = NodeIndex::read(&mut draft, input);
     let volumes = Volumes::new(input);
-    let kept = if nothing_left_on_target(input) { kept_by_pods(input).unwrap_or_default() } else { BTreeSet::new() };
+    let retained = if target_must_be_detached(input) {
+        volumes_of_remaining_pods(input).unwrap_or_default()
+    } else {
+        BTreeSet::new()
+    };
     // Each is told once, by the first that holds: where it remains, that it is stale too adds nothing.
     for attachment in &attachments {
-        if let Some(problem) = one(input, nodes.as_ref(), &volumes, &kept, attachment) {
-            add(&mut draft, input, problem);
+        if let Some(problem) = check_attachment(input, nodes.as_ref(), &volumes, &retained, attachment) {
+            add_problem(&mut draft, input, problem);
         }
     }
-    for problem in doubles(&attachments, &volumes) {
-        add(&mut draft, input, problem);
+    for problem in multi_attached(&attachments, &volumes) {
+        add_problem(&mut draft, input, problem);
     }
     let all = attachments.len();
-    draft.finish(match nothing_left_on_target(input) {
+    draft.finish(match target_must_be_detached(input) {
         true => format!("none of {all} VolumeAttachments is stale or left on {}", input.target),
         false => format!("none of {all} VolumeAttachments is stale"),
     })
@@ -107,8 +111,8 @@ struct Problem {
     evidence: Vec<Evidence>,
 }
 
-fn add(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
-    let known = problem.evidence.first().is_some_and(|first| known_at_start(input, GateId::Attachments, first));
+fn add_problem(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
+    let known = problem.evidence.first().is_some_and(|first| is_in_baseline(input, GateId::Attachments, first));
     let (status, message) = match problem.status {
         Status::Block if known => (Status::Warn, format!("{} (as at the start)", problem.message)),
         status => (status, problem.message),
@@ -116,35 +120,37 @@ fn add(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
     draft.add(status, problem.reason, message, problem.since, problem.evidence);
 }
 
-fn nothing_left_on_target(input: &GateInput<'_>) -> bool {
+fn target_must_be_detached(input: &GateInput<'_>) -> bool {
     input.moment == Moment::Handover && input.strategy == Strategy::Drain
 }
 
 /// The PersistentVolumes of pods that run on through a drain. What cannot be read excuses no attachment, and so need not
 /// be told as an unknown.
-fn kept_by_pods<'a>(input: &'a GateInput<'a>) -> Option<BTreeSet<&'a str>> {
-    let mut unheard = Draft::new(GateId::Attachments, input);
-    let Read::Known(volumes) = unheard.read(SourceId::PersistentVolumes, &input.facts.persistent_volumes) else {
+fn volumes_of_remaining_pods<'a>(input: &'a GateInput<'a>) -> Option<BTreeSet<&'a str>> {
+    let mut scratch = Draft::new(GateId::Attachments, input);
+    let Read::Known(volumes) = scratch.read(SourceId::PersistentVolumes, &input.facts.persistent_volumes) else {
         return None;
     };
-    let view = drain::view(&mut unheard, input)?;
-    let staying =
-        view.entries.iter().filter(|entry| matches!(entry.class, Class::Stays(_)) && !entry.pod.is_finished());
+    let view = drain::classify_pods(&mut scratch, input)?;
+    let staying = view
+        .entries
+        .iter()
+        .filter(|entry| matches!(entry.disposition, Disposition::Stays(_)) && !entry.pod.is_finished());
     let claims: BTreeSet<(&String, &String)> = staying
-        .flat_map(|entry| entry.pod.place.claims.iter().map(|claim| (&entry.pod.metadata.namespace, claim)))
+        .flat_map(|entry| entry.pod.placement.claims.iter().map(|claim| (&entry.pod.metadata.namespace, claim)))
         .collect();
-    let kept = volumes
+    let retained = volumes
         .into_iter()
         .filter(|volume| volume.claim.as_ref().is_some_and(|(namespace, name)| claims.contains(&(namespace, name))));
-    Some(kept.map(|volume| volume.name.as_str()).collect())
+    Some(retained.map(|volume| volume.name.as_str()).collect())
 }
 
 /// What is wrong with one attachment by itself.
-fn one(
+fn check_attachment(
     input: &GateInput<'_>,
     nodes: Option<&NodeIndex<'_>>,
     volumes: &Volumes<'_>,
-    kept: &BTreeSet<&str>,
+    retained: &BTreeSet<&str>,
     attachment: &VolumeAttachment,
 ) -> Option<Problem> {
     let (name, node) = (&attachment.metadata.name, &attachment.node_name);
@@ -169,8 +175,8 @@ fn one(
         return block(Reason::VolumeAttachmentStale, message, deleted, evidence);
     }
     let stays =
-        deleted.is_none() && attachment.persistent_volume.as_deref().is_some_and(|volume| kept.contains(volume));
-    if nothing_left_on_target(input) && node == input.target && !stays {
+        deleted.is_none() && attachment.persistent_volume.as_deref().is_some_and(|volume| retained.contains(volume));
+    if target_must_be_detached(input) && node == input.target && !stays {
         let detaching = age.map(|age| format!(" (detaching for {age} s)")).unwrap_or_default();
         let message = format!("{label} is still attached to {node}{detaching}");
         let evidence = Evidence::new(object, "spec.nodeName", node, "another node, or none");
@@ -180,17 +186,17 @@ fn one(
 }
 
 /// PersistentVolumes that are attached to several nodes and may not be.
-fn doubles(attachments: &[&VolumeAttachment], volumes: &Volumes<'_>) -> Vec<Problem> {
+fn multi_attached(attachments: &[&VolumeAttachment], volumes: &Volumes<'_>) -> Vec<Problem> {
     let mut by_volume: BTreeMap<&str, Vec<&VolumeAttachment>> = BTreeMap::new();
     for attachment in attachments {
         if let Some(volume) = attachment.persistent_volume.as_deref() {
             by_volume.entry(volume).or_default().push(attachment);
         }
     }
-    by_volume.into_values().filter_map(|same| several_nodes(&same, volumes)).collect()
+    by_volume.into_values().filter_map(|same| check_multi_attach(&same, volumes)).collect()
 }
 
-fn several_nodes(same: &[&VolumeAttachment], volumes: &Volumes<'_>) -> Option<Problem> {
+fn check_multi_attach(same: &[&VolumeAttachment], volumes: &Volumes<'_>) -> Option<Problem> {
     let first = same.first()?;
     if same.iter().all(|other| other.node_name == first.node_name) {
         return None;

@@ -65,15 +65,15 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "no backup or restore runs on what the node holds",
     check,
-    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Backups, input);
     let pods = required(&mut draft, SourceId::TargetPods, &input.facts.target_pods);
-    let known = [velero(&mut draft, input), longhorn::judge(&mut draft, input), databases(&mut draft, input)];
+    let known = [check_velero(&mut draft, input), longhorn::check(&mut draft, input), check_cnpg(&mut draft, input)];
     for pod in pods.unwrap_or_default() {
-        mover(&mut draft, input, pod);
+        check_mover(&mut draft, input, pod);
     }
     let target = input.target;
     if known == [false; 3] {
@@ -84,13 +84,14 @@ fn check(input: &GateInput<'_>) -> Finding {
 }
 
 /// The nodes that may get another answer than the rest at the start: those that hold something of work in progress.
-fn standing_out<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
+fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let moves =
         |pod: &&Pod| !pod.is_finished() && MOVERS.iter().any(|(key, ..)| pod.metadata.labels.contains_key(*key));
-    let backed_up = facts.cnpg_backups.good().any(|backup| !CNPG_OVER.contains(&backup.progress.phase.as_str()));
+    let backed_up =
+        facts.cnpg_backups.good().any(|backup| !CNPG_FINAL_PHASES.contains(&backup.progress.phase.as_str()));
     let pods = facts.target_pods.good().filter(moves).chain(facts.cnpg_pods.good().filter(|_| backed_up));
-    pods.filter_map(|pod| pod.node_name.as_deref()).chain(longhorn::nodes_at_work(facts)).collect()
+    pods.filter_map(|pod| pod.node_name.as_deref()).chain(longhorn::busy_nodes(facts)).collect()
 }
 
 /// The objects of a kind that may not be installed; none where it is not, or where this input cannot tell.
@@ -98,7 +99,7 @@ fn optional<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T
     match draft.read(source, listed) {
         Read::Known(items) => Some(items),
         Read::Unreadable => Some(Vec::new()),
-        Read::Absent | Read::NotAsked => None,
+        Read::Absent | Read::NotQueried => None,
     }
 }
 
@@ -106,7 +107,7 @@ fn optional<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T
 struct Job<'a> {
     /// `Backup` or `Restore`, as in the API.
     kind: &'a str,
-    maker: &'a str,
+    tool: &'a str,
     metadata: &'a Metadata,
     progress: &'a Progress,
     /// Field of the phase.
@@ -117,30 +118,30 @@ struct Job<'a> {
 }
 
 impl Job<'_> {
-    fn tell(&self, draft: &mut Draft<'_>) {
-        let Self { kind, maker, metadata, progress, field, about, reason } = self;
-        let phase = told(&progress.phase);
+    fn report(&self, draft: &mut Draft<'_>) {
+        let Self { kind, tool, metadata, progress, field, about, reason } = self;
+        let phase = phase_or_new(&progress.phase);
         let since = progress.since.map_or_else(String::new, |since| format!(", since {since}"));
-        let verb = kind.to_lowercase();
-        let message = format!("{maker}'s {verb} {}{about} is at work ({phase}{since})", metadata.full_name());
+        let operation = kind.to_lowercase();
+        let message = format!("{tool}'s {operation} {}{about} is at work ({phase}{since})", metadata.full_name());
         let evidence = Evidence::new(format!("{kind} {}", metadata.full_name()), *field, phase, "over");
-        add(draft, *reason, message, progress.since, evidence);
+        add_block(draft, *reason, message, progress.since, evidence);
     }
 }
 
-fn add(draft: &mut Draft<'_>, reason: Reason, message: String, since: Option<Timestamp>, evidence: Evidence) {
+fn add_block(draft: &mut Draft<'_>, reason: Reason, message: String, since: Option<Timestamp>, evidence: Evidence) {
     draft.add(Status::Block, reason, message, since, vec![evidence]);
 }
 
-const fn told(phase: &str) -> &str {
+const fn phase_or_new(phase: &str) -> &str {
     if phase.is_empty() { "new" } else { phase }
 }
 
 /// Velero's phases in which nothing happens any more. `Deleting` takes data out of the store, and none of ours.
-const VELERO_OVER: &[&str] = &["Completed", "PartiallyFailed", "Failed", "FailedValidation", "Deleting"];
+const VELERO_FINAL_PHASES: &[&str] = &["Completed", "PartiallyFailed", "Failed", "FailedValidation", "Deleting"];
 
 /// Whether Velero is installed. What a backup of it touches is known to Velero alone, so that any counts at the start.
-fn velero<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
+fn check_velero<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     let facts = input.facts;
     let backups = optional(draft, SourceId::VeleroBackups, &facts.velero_backups);
     let restores = optional(draft, SourceId::VeleroRestores, &facts.velero_restores);
@@ -149,10 +150,10 @@ fn velero<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
         return installed;
     }
     let mut one = |kind, metadata, progress: &Progress, reason| {
-        if !VELERO_OVER.contains(&progress.phase.as_str()) {
+        if !VELERO_FINAL_PHASES.contains(&progress.phase.as_str()) {
             let job =
-                Job { kind, maker: "Velero", metadata, progress, field: "status.phase", about: String::new(), reason };
-            job.tell(draft);
+                Job { kind, tool: "Velero", metadata, progress, field: "status.phase", about: String::new(), reason };
+            job.report(draft);
         }
     };
     for restore in restores.unwrap_or_default() {
@@ -165,14 +166,14 @@ fn velero<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
 }
 
 /// Phases of CloudNativePG's backups in which nothing happens any more.
-const CNPG_OVER: &[&str] = &["completed", "failed", "walArchivingFailing", "invalid backup definition"];
+const CNPG_FINAL_PHASES: &[&str] = &["completed", "failed", "walArchivingFailing", "invalid backup definition"];
 
 /// Whether CloudNativePG is installed.
-fn databases<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
+fn check_cnpg<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
     let facts = input.facts;
     let Some(backups) = optional(draft, SourceId::CnpgBackups, &facts.cnpg_backups) else { return false };
     let running: Vec<_> =
-        backups.into_iter().filter(|backup| !CNPG_OVER.contains(&backup.progress.phase.as_str())).collect();
+        backups.into_iter().filter(|backup| !CNPG_FINAL_PHASES.contains(&backup.progress.phase.as_str())).collect();
     if running.is_empty() {
         return true;
     }
@@ -198,8 +199,8 @@ fn databases<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
         if pods.iter().any(here) {
             let about = format!(" of PostgreSQL cluster {}/{}", backup.metadata.namespace, backup.subject);
             let (metadata, progress) = (&backup.metadata, &backup.progress);
-            let (kind, maker, field, reason) = ("Backup", "CloudNativePG", "status.phase", Reason::BackupRunning);
-            Job { kind, maker, metadata, progress, field, about, reason }.tell(draft);
+            let (kind, tool, field, reason) = ("Backup", "CloudNativePG", "status.phase", Reason::BackupRunning);
+            Job { kind, tool, metadata, progress, field, about, reason }.report(draft);
         }
     }
     true
@@ -223,9 +224,9 @@ const MOVERS: &[(&str, Option<&str>, &str)] = &[
 const LISTENERS: [&str; 2] = ["volsync-rsync-dst-", "volsync-rsync-tls-dst-"];
 
 /// A pod on the target that moves data for a backup or a restore.
-fn mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
+fn check_mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
     // What a Deployment keeps running (VolSync's Syncthing) has no end to wait for, and goes on elsewhere.
-    if pod.is_of("ReplicaSet") {
+    if pod.is_controlled_by("ReplicaSet") {
         return;
     }
     // One that runs, and does not tell where, may be here.
@@ -233,15 +234,15 @@ fn mover(draft: &mut Draft<'_>, input: &GateInput<'_>, pod: &Pod) {
     let fits = |(key, value, _): &&(&str, Option<&str>, &str)| {
         pod.metadata.labels.get(*key).is_some_and(|found| value.is_none_or(|value| found == value))
     };
-    let Some((key, _, maker)) = MOVERS.iter().find(fits).filter(|_| here && !pod.is_finished()) else { return };
+    let Some((key, _, tool)) = MOVERS.iter().find(fits).filter(|_| here && !pod.is_finished()) else { return };
     let (name, target) = (pod.metadata.full_name(), input.target);
-    let message = format!("pod {name} on {target} moves data for {maker}");
+    let message = format!("pod {name} on {target} moves data for {tool}");
     let value = pod.metadata.labels.get(*key).map_or("", String::as_str);
     let evidence =
         Evidence::new(format!("Pod {name}"), format!("metadata.labels[{key}]"), value, "finished, or elsewhere");
     if LISTENERS.iter().any(|start| pod.metadata.name.starts_with(start)) {
-        let message = format!("pod {name} on {target} listens for {maker}: a transfer at work would be cut");
+        let message = format!("pod {name} on {target} listens for {tool}: a transfer at work would be cut");
         return draft.warn(Reason::BackupPodOnTarget, message, evidence);
     }
-    add(draft, Reason::BackupPodOnTarget, message, pod.metadata.created, evidence);
+    add_block(draft, Reason::BackupPodOnTarget, message, pod.metadata.created, evidence);
 }

@@ -10,13 +10,13 @@
 
 use std::collections::BTreeSet;
 
-use super::support::each::nodes_that;
+use super::support::batch::nodes_that;
 use super::support::reading::{document, in_flight, installed, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::names::{ANNOTATION_HOLD, ANNOTATION_PROVEN, CONTROL_CONFIG_MAP, CONTROL_HALT_KEY};
 use crate::api::{
-    Evidence, Finding, GateId, Halt, Heals, Hold, Moment, Policy, Proven, Reason, ReportKind, SourceId, Status,
-    Trigger, Verdict, is_over,
+    Evidence, Finding, GateId, Halt, Hold, Moment, Policy, Reason, ReportKind, SelfResolving, SourceId, Status,
+    Trigger, Verdict, VerifiedBoot, is_expired,
 };
 use crate::config::Mode;
 use crate::facts::{Maintenance, MaintenanceReport, Node};
@@ -39,40 +39,40 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "not halted, node not on hold, mode allows, no running or red post-check",
     check,
-    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
 
 /// The workers whose finding at moment `start` may differ from that of the other workers.
-fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     nodes_that(input, |node| node.metadata.annotations.contains_key(ANNOTATION_HOLD))
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Control, input);
-    halted(input, &mut draft);
+    check_halt(input, &mut draft);
     let nodes = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
     if let Some(nodes) = &nodes {
-        on_hold(input, &mut draft, nodes);
+        check_hold(input, &mut draft, nodes);
     }
     if input.moment == Moment::Start {
-        leader_on_target(input, &mut draft);
+        check_leader_placement(input, &mut draft);
         if let Some(reports) =
             installed(input, &mut draft, SourceId::MaintenanceReports, &input.facts.maintenance_reports)
         {
-            post_check(input, &mut draft, &reports);
+            check_post_checks(input, &mut draft, &reports);
         }
         let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
         if let (Some(nodes), Some(maintenances)) = (&nodes, maintenances) {
-            proven(&mut draft, nodes, &maintenances);
+            check_verified(&mut draft, nodes, &maintenances);
         }
-        mode(input, &mut draft);
+        check_mode(input, &mut draft);
     }
     let checked = if input.moment == Moment::Start { "; no post-check is red or running" } else { "" };
     draft.finish(format!("not halted, and node {} is not on hold{checked}", input.target))
 }
 
 /// What waits at this moment, for the end of a sentence.
-const fn waits(moment: Moment) -> &'static str {
+const fn consequence(moment: Moment) -> &'static str {
     match moment {
         Moment::Start => "nothing starts",
         Moment::Cordoned | Moment::Handover => "no pod is evicted and no reboot is released",
@@ -80,7 +80,7 @@ const fn waits(moment: Moment) -> &'static str {
     }
 }
 
-fn halted<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
+fn check_halt<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let Some(maps) = required(draft, SourceId::ConfigMaps, &input.facts.config_maps) else { return };
     let namespace = &input.settings.namespace;
     // The list is that of our namespace; only a dump can show others, and one that lost the field is taken for ours.
@@ -91,41 +91,43 @@ fn halted<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
     let field = format!("data.{CONTROL_HALT_KEY}");
     let Some(halt) = document::<Halt>(draft, &object, &field, text) else { return };
     mutant!(IgnoresHalt => return);
-    if is_over(halt.until, input.now) {
+    if is_expired(halt.until, input.now) {
         return;
     }
     let end = halt.until.map_or_else(|| "until `maint unhalt`".to_owned(), |until| format!("until {until}"));
-    let message = format!("{} halted maint at {} {end}: {}; {}", halt.by, halt.since, halt.reason, waits(input.moment));
+    let message =
+        format!("{} halted maint at {} {end}: {}; {}", halt.by, halt.since, halt.reason, consequence(input.moment));
     let evidence = Evidence::new(object, field, format!("halted by {}", halt.by), "not there, or over");
     draft.add(Status::Block, Reason::Halted, message, Some(halt.since), vec![evidence]);
     if halt.until.is_some() {
-        draft.heals(Heals::Yes, halt.until);
+        draft.set_self_resolving(SelfResolving::Yes, halt.until);
     }
 }
 
-fn on_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
+fn check_hold(input: &GateInput<'_>, draft: &mut Draft<'_>, nodes: &[&Node]) {
     let Some(node) = nodes.iter().find(|node| node.metadata.name == input.target) else { return };
     let Some(text) = node.metadata.annotations.get(ANNOTATION_HOLD) else { return };
     let object = format!("Node {}", input.target);
     let field = format!("metadata.annotations[{ANNOTATION_HOLD}]");
     let Some(hold) = document::<Hold>(draft, &object, &field, text) else { return };
-    if is_over(hold.until, input.now) {
+    if is_expired(hold.until, input.now) {
         return;
     }
     let release = format!("until `maint release {}`", input.target);
     let end = hold.until.map_or(release, |until| format!("until {until}"));
-    let message = format!("{} holds node {} {end}: {}; {}", hold.by, input.target, hold.reason, waits(input.moment));
+    let message =
+        format!("{} holds node {} {end}: {}; {}", hold.by, input.target, hold.reason, consequence(input.moment));
     draft.block(
         Reason::NodeOnHold,
         message,
         Evidence::new(object, field, format!("held by {}", hold.by), "not there, or over"),
     );
     if hold.until.is_some() {
-        draft.heals(Heals::Yes, hold.until);
+        draft.set_self_resolving(SelfResolving::Yes, hold.until);
     }
 }
 
-fn leader_on_target(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+fn check_leader_placement(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     if input.run.and_then(|run| run.leader_on_target) == Some(true) {
         let message = format!(
             "the pod of maint's leader runs on node {}, and no replica on another node is Ready, or none took the Lease when it was free",
@@ -137,7 +139,7 @@ fn leader_on_target(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     }
 }
 
-fn mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
+fn check_mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     if input.trigger != Trigger::Unattended || input.settings.mode != Mode::Observe {
         return;
     }
@@ -147,20 +149,20 @@ fn mode(input: &GateInput<'_>, draft: &mut Draft<'_>) {
     draft.add(status, Reason::ObserveMode, message, None, vec![evidence]);
 }
 
-fn post_check(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&MaintenanceReport]) {
+fn check_post_checks(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&MaintenanceReport]) {
     for report in reports.iter().filter(|report| report.kind == ReportKind::PostCheck.as_str() && report.is_open()) {
         let name = &report.metadata.name;
         let (reason, state) = match report.verdict.as_deref() {
             Some(verdict) => (Reason::PostCheckRed, verdict),
             None => (Reason::PostCheckRunning, "running"),
         };
-        let (status, excuse) = match &report.accepted_by {
+        let (status, note) = match &report.accepted_by {
             Some(by) => (Status::Warn, format!(", which {by} accepted")),
             None if report.routine => (Status::Warn, ", of new workers only".to_owned()),
             None if !input.settings.monitor.post_check => (Status::Warn, ", and they are switched off".to_owned()),
             None => (Status::Block, String::new()),
         };
-        let message = format!("a post-check is {state}{excuse}: `maint report {name}` tells what it waits for");
+        let message = format!("a post-check is {state}{note}: `maint report {name}` tells what it waits for");
         let evidence =
             Evidence::new(format!("MaintenanceReport {name}"), "status.verdict", state, Verdict::Clear.as_str());
         draft.add(status, reason, message, Some(report.created), vec![evidence]);
@@ -168,7 +170,7 @@ fn post_check(input: &GateInput<'_>, draft: &mut Draft<'_>, reports: &[&Maintena
 }
 
 /// Warns of nodes that booted since they were found good; those in flight are about to be proven and are left out.
-fn proven(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&Maintenance]) {
+fn check_verified(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&Maintenance]) {
     let in_flight = in_flight(maintenances);
     let field = format!("metadata.annotations[{ANNOTATION_PROVEN}]");
     let mut never = Vec::new();
@@ -179,10 +181,10 @@ fn proven(draft: &mut Draft<'_>, nodes: &[&Node], maintenances: &[&Maintenance])
             never.push(Evidence::new(object, field.clone(), "missing", &node.boot_id));
             continue;
         };
-        let Some(proven) = document::<Proven>(draft, &object, &field, text) else { continue };
-        if proven.boot_id != node.boot_id {
-            let message = format!("node {name} booted since it was last found good ({})", proven.at);
-            let evidence = Evidence::new(object, field.clone(), &proven.boot_id, &node.boot_id);
+        let Some(verified) = document::<VerifiedBoot>(draft, &object, &field, text) else { continue };
+        if verified.boot_id != node.boot_id {
+            let message = format!("node {name} booted since it was last found good ({})", verified.at);
+            let evidence = Evidence::new(object, field.clone(), &verified.boot_id, &node.boot_id);
             draft.add(Status::Warn, Reason::PostCheckMissing, message, None, vec![evidence]);
         }
     }

@@ -12,8 +12,8 @@ pub(super) mod etcd;
 
 use std::collections::BTreeSet;
 
-use super::support::each::nodes_that;
-use super::support::listing::{Listing, built_in};
+use super::support::batch::nodes_that;
+use super::support::listing::{Listing, read_built_in};
 use super::support::nodes;
 use super::support::reading::may_be_a_dump;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
@@ -43,11 +43,11 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "expected API servers ready; the other etcd voters keep quorum",
     check,
-    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
 
 /// The workers whose finding at moment `start` may differ from that of the other workers.
-fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let servers = input.facts.api_servers.known().map_or(&[][..], Vec::as_slice);
     let mut apart = nodes_that(input, |node| servers.iter().any(|server| serves(server, node)));
     apart.extend(input.settings.control_plane.etcd_members.iter().map(String::as_str));
@@ -66,16 +66,16 @@ pub(crate) fn predicts_api_outage(finding: &Finding) -> bool {
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::ControlPlane, input);
-    let nodes = built_in(&mut draft, SourceId::Nodes, &input.facts.nodes);
-    let leases = built_in(&mut draft, SourceId::Leases, &input.facts.leases);
+    let nodes = read_built_in(&mut draft, SourceId::Nodes, &input.facts.nodes);
+    let leases = read_built_in(&mut draft, SourceId::Leases, &input.facts.leases);
     let servers = draft.observe(SourceId::ApiServers, &input.facts.api_servers);
     let (Some(nodes), Some(leases)) = (nodes, leases) else { return draft.finish("") };
     let servers = match servers {
         Read::Known(servers) => {
-            expected_servers(&mut draft, input, &nodes, servers);
+            check_expected_servers(&mut draft, input, &nodes, servers);
             Some(servers.as_slice())
         }
-        Read::Absent | Read::NotAsked => {
+        Read::Absent | Read::NotQueried => {
             if !may_be_a_dump(input) {
                 let evidence = Evidence::new(SourceId::ApiServers.as_str(), "/readyz", "not asked", "an answer");
                 draft.unknown(Reason::NotAsked, "nothing asked the API servers for /readyz", evidence);
@@ -84,17 +84,17 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         Read::Unreadable => None,
     };
-    last_control_plane(&mut draft, input, &nodes, &leases);
-    let voters = etcd::judge(&mut draft, input, &nodes, &leases);
-    let told = told(servers, voters.as_deref());
+    check_last_control_plane(&mut draft, input, &nodes, &leases);
+    let voters = etcd::check(&mut draft, input, &nodes, &leases);
+    let summary = summarize(servers, voters.as_deref());
     let server_expected = servers.is_none_or(|servers| !servers.is_empty());
     if !server_expected && voters.is_none() {
         return draft.not_applicable(Reason::NotInstalled, "neither API servers nor etcd members are among the nodes");
     }
-    draft.finish(told)
+    draft.finish(summary)
 }
 
-fn told(servers: Option<&[ApiServer]>, etcd: Option<&str>) -> String {
+fn summarize(servers: Option<&[ApiServer]>, etcd: Option<&str>) -> String {
     let servers = match servers {
         None => "API servers were not asked for /readyz".to_owned(),
         Some([]) => "no API server is expected".to_owned(),
@@ -118,19 +118,24 @@ pub(super) fn serves(server: &ApiServer, node: &Node) -> bool {
     is_on(server, &node.metadata.name) || (server.node.is_none() && node.internal_ips.iter().any(|ip| ip == host))
 }
 
-fn expected_servers(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: &Listing<'_, Node>, servers: &[ApiServer]) {
+fn check_expected_servers(
+    draft: &mut Draft<'_>,
+    input: &GateInput<'_>,
+    nodes: &Listing<'_, Node>,
+    servers: &[ApiServer],
+) {
     let on_target = |server: &ApiServer| {
         is_on(server, input.target)
             || nodes.items.iter().any(|node| node.metadata.name == input.target && serves(server, node))
     };
     for node in nodes.items.iter().filter(|node| node.is_control_plane()) {
         let name = &node.metadata.name;
-        let asked = match input.moment {
+        let is_required = match input.moment {
             Moment::Verify => name == input.target,
             Moment::Settle => true,
             Moment::Start | Moment::Cordoned | Moment::Handover => name != input.target || servers.is_empty(),
         };
-        if asked && !servers.iter().any(|server| serves(server, node)) {
+        if is_required && !servers.iter().any(|server| serves(server, node)) {
             draft.unknown(
                 Reason::APIServerNotReady,
                 format!("node {name} is labelled as control plane, and no API server on it was asked"),
@@ -143,13 +148,13 @@ fn expected_servers(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: &Listin
             // A failing other is a matter of the queue; it does not keep the target cordoned.
             (Moment::Verify, false) => {}
             // The target's own sickness does not hold its cure.
-            (Moment::Start | Moment::Cordoned | Moment::Handover, true) => readiness(draft, server, true),
-            _ => readiness(draft, server, false),
+            (Moment::Start | Moment::Cordoned | Moment::Handover, true) => check_readiness(draft, server, true),
+            _ => check_readiness(draft, server, false),
         }
     }
 }
 
-fn readiness(draft: &mut Draft<'_>, server: &ApiServer, on_target: bool) {
+fn check_readiness(draft: &mut Draft<'_>, server: &ApiServer, on_target: bool) {
     let (status, value) = match &server.readiness {
         Readiness::Ready => return,
         Readiness::NotReady { failing } if failing.is_empty() => (Status::Block, "not ready".to_owned()),
@@ -168,7 +173,7 @@ fn readiness(draft: &mut Draft<'_>, server: &ApiServer, on_target: bool) {
 /// kubereboot/kured#841: the last working control-plane node is not touched, whatever etcd says.
 /// Where there is only one it is told: the API is away as long as the node. The others are looked at
 /// whatever the target is: a lost label makes it no worker.
-fn last_control_plane(
+fn check_last_control_plane(
     draft: &mut Draft<'_>,
     input: &GateInput<'_>,
     nodes: &Listing<'_, Node>,
@@ -216,7 +221,7 @@ mod tests {
     const QUORUM: Reason = Reason::EtcdQuorumAtRisk;
     const VOTER: Reason = Reason::EtcdMemberNotVoter;
     const STALE: Reason = Reason::EtcdHeartbeatStale;
-    const FINE: &str =
+    const PASS_MESSAGE: &str =
         "API servers worker1, worker2, worker3 judged; 2 of 3 etcd voters are healthy without worker2, quorum is 2";
 
     fn node<'a>(world: &'a mut World, name: &str) -> &'a mut Value {
@@ -255,7 +260,7 @@ mod tests {
     }
 
     /// Two more servers, `worker4` and `worker5`, that only vote.
-    fn five(world: &mut World) {
+    fn five_voters(world: &mut World) {
         for name in ["worker4", "worker5"] {
             let mut more = super::super::testing::node(name);
             more["metadata"]["labels"] = json!({LABEL_ETCD: "true"});
@@ -271,7 +276,7 @@ mod tests {
         }));
     }
 
-    fn answer(case: &mut Case, server: usize, readiness: Readiness) {
+    fn set_readiness(case: &mut Case, server: usize, readiness: Readiness) {
         if let Observation::Known { value, .. } = &mut case.facts.api_servers {
             value[server].readiness = readiness;
         }
@@ -296,27 +301,31 @@ mod tests {
     }
 
     fn check_all(rows: &[Row]) {
-        for (name, bend, shape, status, reason, message) in rows {
+        for (name, mutate, configure, status, reason, message) in rows {
             let mut world = World::healthy();
-            bend(&mut world);
+            mutate(&mut world);
             let mut case = world.case();
             // Rows without etcd members are about API servers. `etcd/tests.rs` has the discovery of members.
             case.settings.control_plane.external_datastore = true;
-            shape(&mut case);
-            let finding = case.ask(&GATE);
-            assert_eq!((finding.status, finding.reason, sentence(&finding)), (*status, *reason, *message), "{name}");
+            configure(&mut case);
+            let finding = case.evaluate(&GATE);
+            assert_eq!(
+                (finding.status, finding.reason, main_message(&finding)),
+                (*status, *reason, *message),
+                "{name}"
+            );
         }
     }
 
     #[rustfmt::skip]
     const SERVERS: &[Row] = &[
-        ("healthy", same, start, PASS, Reason::Passed, FINE),
-        ("k3s#14629: a server that no tunnel reaches is ready all the same; the matrix shows it", same, |case| at(case, Moment::Handover), PASS, Reason::Passed, FINE),
-        ("a server's etcd check fails", same, |case| answer(case, 0, etcd_failed()), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
-        ("a server withholds why", same, |case| answer(case, 0, Readiness::NotReady { failing: vec![] }), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready"),
-        ("a server does not answer", same, |case| answer(case, 2, Readiness::Unreachable { detail: "connection refused".to_owned() }), BLOCK, SERVER, "API server worker3 (10.0.0.3:6443) is not reachable: connection refused"),
-        ("an answer that proves nothing", same, |case| answer(case, 2, Readiness::Unknown { detail: "401".to_owned() }), UNKNOWN, SERVER, "API server worker3 (10.0.0.3:6443) is not known to be ready: 401"),
-        ("the target's own sickness does not hold its cure", same, |case| answer(case, 1, etcd_failed()), WARN, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed; it is the node to be maintained, so that does not hold it"),
+        ("healthy", same, start, PASS, Reason::Passed, PASS_MESSAGE),
+        ("k3s#14629: a server that no tunnel reaches is ready all the same; the matrix shows it", same, |case| at(case, Moment::Handover), PASS, Reason::Passed, PASS_MESSAGE),
+        ("a server's etcd check fails", same, |case| set_readiness(case, 0, etcd_failed()), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
+        ("a server withholds why", same, |case| set_readiness(case, 0, Readiness::NotReady { failing: vec![] }), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready"),
+        ("a server does not answer", same, |case| set_readiness(case, 2, Readiness::Unreachable { detail: "connection refused".to_owned() }), BLOCK, SERVER, "API server worker3 (10.0.0.3:6443) is not reachable: connection refused"),
+        ("an answer that proves nothing", same, |case| set_readiness(case, 2, Readiness::Unknown { detail: "401".to_owned() }), UNKNOWN, SERVER, "API server worker3 (10.0.0.3:6443) is not known to be ready: 401"),
+        ("the target's own sickness does not hold its cure", same, |case| set_readiness(case, 1, etcd_failed()), WARN, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed; it is the node to be maintained, so that does not hold it"),
         ("a dead server dropped out of the list", same, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), UNKNOWN, SERVER, "node worker3 is labelled as control plane, and no API server on it was asked"),
         ("a server known by its address only", same, |case| if let Observation::Known { value, .. } = &mut case.facts.api_servers { value[0].node = None; value[0].name = "10.0.0.1".to_owned(); }, PASS, Reason::Passed, "API servers 10.0.0.1, worker2, worker3 judged; 2 of 3 etcd voters are healthy without worker2, quorum is 2"),
         ("labels and no server at all", kubeadm, |case| case.facts.api_servers = api_servers(&[]), UNKNOWN, SERVER, "node worker1 is labelled as control plane, and no API server on it was asked; and 2 more"),
@@ -328,7 +337,7 @@ mod tests {
         ("kured#841: the last working control plane", |world| { kubeadm(world); ready(world, "worker1", "Unknown"); ready(world, "worker3", "False"); }, |case| case.facts.api_servers = Observation::NotAsked, BLOCK, SERVER, "none of the 2 control-plane nodes beside worker2 is Ready"),
         ("the only control plane", |world| { kubeadm(world); workers(world, &["worker1", "worker3"]); }, |case| case.facts.api_servers = Observation::NotAsked, WARN, SERVER, "worker2 is the only control-plane node: the API is away while it is down"),
         ("external datastore: one of two servers may go", |world| { kubeadm(world); workers(world, &["worker3"]); }, |case| case.facts.api_servers = api_servers(&[Readiness::Ready, Readiness::Ready]), PASS, Reason::Passed, "API servers worker1, worker2 judged; the datastore is declared external"),
-        ("external datastore: another server does not reach it", kubeadm, |case| answer(case, 0, etcd_failed()), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
+        ("external datastore: another server does not reach it", kubeadm, |case| set_readiness(case, 0, etcd_failed()), BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
     ];
 
     #[rustfmt::skip]
@@ -342,7 +351,7 @@ mod tests {
         ("the target itself is a learner", |world| learner(world, "worker2"), start, WARN, VOTER, "the node itself, worker2, is no etcd voter: EtcdIsVoter is False (MemberIsLearner)"),
         ("Unknown", |world| voter(world, "worker3")["status"] = json!("Unknown"), start, UNKNOWN, VOTER, "etcd member worker3 is no voter: EtcdIsVoter is Unknown (MemberNotLearner)"),
         ("no condition", |world| without_voter_condition(world, "worker3"), start, UNKNOWN, VOTER, "etcd member worker3 has no condition EtcdIsVoter (k3s and RKE2 write it since 1.26.11, 1.27.8, 1.28.4)"),
-        ("the boundary: a heartbeat of 600 s", |world| voter(world, "worker3")["lastHeartbeatTime"] = json!(ago(600)), start, PASS, Reason::Passed, FINE),
+        ("the boundary: a heartbeat of 600 s", |world| voter(world, "worker3")["lastHeartbeatTime"] = json!(ago(600)), start, PASS, Reason::Passed, PASS_MESSAGE),
         ("a heartbeat of 601 s", |world| voter(world, "worker3")["lastHeartbeatTime"] = json!(ago(601)), start, BLOCK, STALE, "the last EtcdIsVoter heartbeat of worker3 proves nothing: 601 s ago, limit 600 s; and 1 more"),
         ("no heartbeat", |world| voter(world, "worker3")["lastHeartbeatTime"] = Value::Null, start, UNKNOWN, STALE, "the last EtcdIsVoter heartbeat of worker3 proves nothing: missing, limit 600 s"),
         ("two voters", |world| workers(world, &["worker1"]), start, BLOCK, QUORUM, "1 of 2 etcd voters are healthy without worker2, quorum is 2; and 1 more"),
@@ -351,8 +360,8 @@ mod tests {
         ("two voters, loss allowed", |world| workers(world, &["worker1"]), |case| case.settings.control_plane.allow_quorum_loss = true, WARN, Reason::EtcdVotersEven, "2 etcd voters bear no more losses than 1; and 1 more"),
         ("an allowed loss allows no sick member", |world| learner(world, "worker3"), |case| case.settings.control_plane.allow_quorum_loss = true, BLOCK, VOTER, "etcd member worker3 is no voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
         ("two voters, the target is a worker", |world| workers(world, &["worker2"]), start, WARN, Reason::EtcdVotersEven, "2 etcd voters bear no more losses than 1"),
-        ("five voters, one more not Ready: quorum holds, and it blocks", |world| { five(world); ready(world, "worker5", "False"); }, start, BLOCK, QUORUM, "etcd member: node worker5 is not Ready: False (KubeletReady)"),
-        ("five voters", five, start, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; 4 of 5 etcd voters are healthy without worker2, quorum is 3"),
+        ("five voters, one more not Ready: quorum holds, and it blocks", |world| { five_voters(world); ready(world, "worker5", "False"); }, start, BLOCK, QUORUM, "etcd member: node worker5 is not Ready: False (KubeletReady)"),
+        ("five voters", five_voters, start, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; 4 of 5 etcd voters are healthy without worker2, quorum is 3"),
         ("a lost label makes no member vanish", |world| { node(world, "worker3")["metadata"]["labels"] = json!({}); learner(world, "worker3"); }, start, BLOCK, VOTER, "etcd member worker3 is no voter: EtcdIsVoter is False (MemberIsLearner); and 1 more"),
         ("a malformed node: how many vote is not known", |world| drop(node(world, "worker3")["status"].as_object_mut().and_then(|status| status.remove("nodeInfo"))), start, UNKNOWN, Reason::ObservationMalformed, "Node worker3: status.nodeInfo is missing"),
     ];
@@ -363,15 +372,15 @@ mod tests {
         ("verify: the heartbeat is from before", |world| voter(world, "worker2")["lastHeartbeatTime"] = json!(ago(90)), verify, BLOCK, STALE, "etcd has not confirmed worker2 as a voter since it came back at 2026-11-30T00:58:30Z (up to 6 min)"),
         ("verify: it is a learner", |world| learner(world, "worker2"), verify, BLOCK, VOTER, "etcd member worker2 is no voter: EtcdIsVoter is False (MemberIsLearner)"),
         ("verify: the return is not known", same, |case| { verify(case); case.run.as_mut().expect("a run").returned_at = None; }, UNKNOWN, STALE, "it is not known when worker2 came back, so its EtcdIsVoter heartbeat proves nothing"),
-        ("verify: its server is not ready", same, |case| { verify(case); answer(case, 1, etcd_failed()); }, BLOCK, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed"),
+        ("verify: its server is not ready", same, |case| { verify(case); set_readiness(case, 1, etcd_failed()); }, BLOCK, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed"),
         ("verify: its server was not asked", same, |case| { verify(case); if let Observation::Known { value, .. } = &mut case.facts.api_servers { value.remove(1); } }, UNKNOWN, SERVER, "node worker2 is labelled as control plane, and no API server on it was asked"),
-        ("verify: a failing other does not keep it cordoned", |world| learner(world, "worker3"), |case| { verify(case); answer(case, 0, etcd_failed()); }, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; etcd member worker2 votes since its return"),
+        ("verify: a failing other does not keep it cordoned", |world| learner(world, "worker3"), |case| { verify(case); set_readiness(case, 0, etcd_failed()); }, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; etcd member worker2 votes since its return"),
         ("verify: a worker has neither", |world| workers(world, &["worker2"]), verify, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; worker2 is no etcd member"),
         ("settle: whole", same, settle, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; 3 etcd voters are healthy"),
         ("settle: its own record is no other's", |world| in_flight(world, "worker2"), settle, PASS, Reason::Passed, "API servers worker1, worker2, worker3 judged; 3 etcd voters are healthy"),
-        ("settle: its server", same, |case| { settle(case); answer(case, 1, etcd_failed()); }, BLOCK, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed"),
+        ("settle: its server", same, |case| { settle(case); set_readiness(case, 1, etcd_failed()); }, BLOCK, SERVER, "API server worker2 (10.0.0.2:6443) is not ready: etcd failed"),
         ("settle: its member", |world| learner(world, "worker2"), settle, BLOCK, VOTER, "etcd member worker2 is no voter: EtcdIsVoter is False (MemberIsLearner)"),
-        ("settle: another's server", same, |case| { settle(case); answer(case, 0, etcd_failed()); }, BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
+        ("settle: another's server", same, |case| { settle(case); set_readiness(case, 0, etcd_failed()); }, BLOCK, SERVER, "API server worker1 (10.0.0.1:6443) is not ready: etcd failed"),
     ];
 
     #[test]
@@ -390,14 +399,14 @@ mod tests {
     }
 
     #[test]
-    fn no_spoilt_path_turns_a_block_into_a_pass() {
-        for (name, bend, shape, status, ..) in [SERVERS, ETCD, AFTER].into_iter().flatten() {
+    fn mutations_do_not_turn_a_block_into_a_pass() {
+        for (name, mutate, configure, status, ..) in [SERVERS, ETCD, AFTER].into_iter().flatten() {
             if *status != BLOCK {
                 continue;
             }
             let mut world = World::healthy();
-            bend(&mut world);
-            let left = survivors(&GATE, &world, shape);
+            mutate(&mut world);
+            let left = survivors(&GATE, &world, configure);
             assert_eq!(left, Vec::<String>::new(), "{name}");
         }
     }

@@ -7,7 +7,7 @@
 use jiff::SignedDuration;
 
 use super::support::dns;
-use super::support::listing::{Listing, built_in};
+use super::support::listing::{Listing, read_built_in};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Deployment, HorizontalPodAutoscaler, Lease, Node, TriState};
@@ -46,46 +46,49 @@ const CONTROLLER_MANAGER_MAX_AGE_SECONDS: i64 = 60;
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::CorednsHpa, input);
     let services = dns::services(&mut draft, input);
-    let autoscalers = built_in(&mut draft, SourceId::HorizontalPodAutoscalers, &input.facts.horizontal_pod_autoscalers)
-        .map(|listing| {
-            let namespace = &input.settings.coredns.namespace;
-            listing.within(&mut draft, "HorizontalPodAutoscaler", namespace, |autoscaler| &autoscaler.metadata)
-        });
+    let autoscalers =
+        read_built_in(&mut draft, SourceId::HorizontalPodAutoscalers, &input.facts.horizontal_pod_autoscalers).map(
+            |listing| {
+                let namespace = &input.settings.coredns.namespace;
+                listing
+                    .in_namespace(&mut draft, "HorizontalPodAutoscaler", namespace, |autoscaler| &autoscaler.metadata)
+            },
+        );
     let deployments = services.and_then(|services| dns::deployments(&mut draft, input, &services));
     let (Some((behind, all)), Some(autoscalers)) = (deployments, autoscalers) else { return draft.finish("") };
     if behind.is_empty() {
         return draft.not_applicable(Reason::NotInstalled, "no Deployment is behind the DNS Service");
     }
-    let mut judged = Vec::new();
+    let mut active_autoscalers = Vec::new();
     let mut unscaled = Vec::new();
     for deployment in behind {
         let mine: Vec<_> = autoscalers.items.iter().copied().filter(|each| targets(each, deployment)).collect();
-        conflict(&mut draft, deployment, &mine, &all);
+        check_conflict(&mut draft, deployment, &mine, &all);
         if mine.is_empty() {
             unscaled.push(deployment);
         }
-        judged.extend(mine);
+        active_autoscalers.extend(mine);
     }
-    if judged.is_empty() {
-        let told = without_autoscaler(&mut draft, input, &unscaled, &all, autoscalers.complete);
-        return dns::no_worse_than_baseline(input, draft.not_applicable(Reason::NotInstalled, told));
+    if active_autoscalers.is_empty() {
+        let summary = without_autoscaler(&mut draft, input, &unscaled, &all, autoscalers.complete);
+        return dns::no_worse_than_baseline(input, draft.not_applicable(Reason::NotInstalled, summary));
     }
-    if let Some(leases) = built_in(&mut draft, SourceId::Leases, &input.facts.leases) {
-        controller_manager(&mut draft, input, &leases);
+    if let Some(leases) = read_built_in(&mut draft, SourceId::Leases, &input.facts.leases) {
+        check_controller_manager(&mut draft, input, &leases);
     }
-    for autoscaler in &judged {
-        scaling(&mut draft, autoscaler);
-        floor(&mut draft, input, autoscaler);
-        fresh(&mut draft, autoscaler);
+    for autoscaler in &active_autoscalers {
+        check_scaling(&mut draft, autoscaler);
+        check_min_replicas(&mut draft, input, autoscaler);
+        check_status_is_current(&mut draft, autoscaler);
     }
-    dns::no_worse_than_baseline(input, draft.finish(passed(&judged)))
+    dns::no_worse_than_baseline(input, draft.finish(pass_message(&active_autoscalers)))
 }
 
-fn passed(judged: &[&HorizontalPodAutoscaler]) -> String {
+fn pass_message(active_autoscalers: &[&HorizontalPodAutoscaler]) -> String {
     let one = |each: &&HorizontalPodAutoscaler| {
         format!("{} scales: {} replicas, at least {}", object(each), each.current_replicas, each.min_replicas)
     };
-    judged.iter().map(one).collect::<Vec<_>>().join("; ")
+    active_autoscalers.iter().map(one).collect::<Vec<_>>().join("; ")
 }
 
 fn object(autoscaler: &HorizontalPodAutoscaler) -> String {
@@ -104,7 +107,7 @@ fn is_proportional_autoscaler(deployment: &Deployment) -> bool {
         || deployment.images.iter().any(|image| image.contains("cluster-proportional-autoscaler"))
 }
 
-fn conflict(
+fn check_conflict(
     draft: &mut Draft<'_>,
     deployment: &Deployment,
     autoscalers: &[&HorizontalPodAutoscaler],
@@ -128,7 +131,7 @@ fn conflict(
 
 /// Missing is not scaling: right after its creation an autoscaler has no conditions, and it has done nothing yet.
 /// Unknown condition types, and `ScalingLimited` (`True` is the rest state of a quiet autoscaler), say nothing here.
-fn scaling(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
+fn check_scaling(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
     let object = object(autoscaler);
     let condition = |kind: &str| autoscaler.conditions.iter().find(|condition| condition.kind == kind);
     let Some(active) = condition("ScalingActive") else {
@@ -158,7 +161,7 @@ fn scaling(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
     }
 }
 
-fn floor(draft: &mut Draft<'_>, input: &GateInput<'_>, autoscaler: &HorizontalPodAutoscaler) {
+fn check_min_replicas(draft: &mut Draft<'_>, input: &GateInput<'_>, autoscaler: &HorizontalPodAutoscaler) {
     let wanted = i64::from(input.settings.coredns.min_replicas);
     if autoscaler.min_replicas < wanted {
         let (object, value) = (object(autoscaler), autoscaler.min_replicas);
@@ -171,7 +174,7 @@ fn floor(draft: &mut Draft<'_>, input: &GateInput<'_>, autoscaler: &HorizontalPo
 }
 
 /// Conditions outlive the truth: with fewer replicas than the minimum the controller scales without touching them.
-fn fresh(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
+fn check_status_is_current(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
     let object = object(autoscaler);
     let (current, least) = (autoscaler.current_replicas, autoscaler.min_replicas);
     if current < least {
@@ -195,7 +198,7 @@ fn fresh(draft: &mut Draft<'_>, autoscaler: &HorizontalPodAutoscaler) {
 /// One k3s server without etcd elects no leader. Its controller manager is in the process of the API server, which has
 /// just answered.
 fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bool {
-    let Some(nodes) = built_in(draft, SourceId::Nodes, &input.facts.nodes) else { return false };
+    let Some(nodes) = read_built_in(draft, SourceId::Nodes, &input.facts.nodes) else { return false };
     let servers: Vec<&Node> =
         nodes.items.into_iter().filter(|node| node.is_control_plane() || node.is_etcd()).collect();
     let [server] = servers.as_slice() else { return false };
@@ -205,7 +208,7 @@ fn is_lone_k3s_server<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> bo
 
 /// Any other cluster that shows no such Lease (some managed control planes) cannot prove that its autoscalers are
 /// alive: unknown, and the policy of this gate is the way out.
-fn controller_manager<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, leases: &Listing<'_, Lease>) {
+fn check_controller_manager<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, leases: &Listing<'_, Lease>) {
     let (namespace, name) = CONTROLLER_MANAGER;
     let object = format!("Lease {namespace}/{name}");
     let is_it = |lease: &&&Lease| lease.metadata.namespace == namespace && lease.metadata.name == name;
@@ -244,11 +247,11 @@ fn without_autoscaler<'a>(
     if let Some(holder) = all.iter().find(|each| is_proportional_autoscaler(each) && each.ready_replicas > 0) {
         return format!("no HorizontalPodAutoscaler; Deployment {} holds the replicas", holder.metadata.full_name());
     }
-    let budgets = built_in(draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
+    let budgets = read_built_in(draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
     let Some(budgets) = budgets else { return String::new() };
     let namespace = &input.settings.coredns.namespace;
-    let budgets = budgets.within(draft, "PodDisruptionBudget", namespace, |budget| &budget.metadata);
-    let mut told = Vec::new();
+    let budgets = budgets.in_namespace(draft, "PodDisruptionBudget", namespace, |budget| &budget.metadata);
+    let mut summary = Vec::new();
     for deployment in behind {
         let object = format!("Deployment {}", deployment.metadata.full_name());
         // A budget that demands no healthy pod, or has counted none, holds nothing.
@@ -259,7 +262,7 @@ fn without_autoscaler<'a>(
         });
         if let Some(budget) = holds {
             let (name, least) = (budget.metadata.full_name(), budget.desired_healthy);
-            told.push(format!("PodDisruptionBudget {name} keeps {least} replicas of {object}"));
+            summary.push(format!("PodDisruptionBudget {name} keeps {least} replicas of {object}"));
         } else if complete && budgets.complete {
             let replicas = deployment.replicas;
             draft.warn(
@@ -271,7 +274,7 @@ fn without_autoscaler<'a>(
             );
         }
     }
-    format!("no HorizontalPodAutoscaler; {}", told.join("; "))
+    format!("no HorizontalPodAutoscaler; {}", summary.join("; "))
 }
 
 #[cfg(test)]
@@ -375,23 +378,23 @@ mod tests {
     }
 
     #[test]
-    fn a_missing_condition_is_named_and_an_inactive_one_has_its_time() {
+    fn reports_a_missing_condition_and_the_transition_time() {
         let mut world = World::healthy();
         hpa(&mut world)["status"]["conditions"] = json!([]);
-        let missing = world.case().ask(&GATE);
+        let missing = world.case().evaluate(&GATE);
         assert_eq!(missing.evidence[0].value, "missing");
         let mut world = World::healthy();
         active(&mut world)["status"] = json!("False");
         active(&mut world)["lastTransitionTime"] = json!(ago(180));
-        assert_eq!(world.case().ask(&GATE).since, Some(now() - SignedDuration::from_secs(180)));
+        assert_eq!(world.case().evaluate(&GATE).since, Some(now() - SignedDuration::from_secs(180)));
     }
 
     #[test]
-    fn no_spoilt_path_turns_a_block_into_a_pass() {
-        for (name, bend, shape, status, ..) in ROWS.iter().filter(|row| row.3 == BLOCK) {
+    fn mutations_do_not_turn_a_block_into_a_pass() {
+        for (name, mutate, configure, status, ..) in ROWS.iter().filter(|row| row.3 == BLOCK) {
             let mut world = World::healthy();
-            bend(&mut world);
-            let left = survivors(&GATE, &world, shape);
+            mutate(&mut world);
+            let left = survivors(&GATE, &world, configure);
             // The controller writes AbleToScale in every sync, before all else: where it is absent there was no sync,
             // and ScalingActive is absent too, which blocks. Alone it cannot vanish.
             let able = |left: &&String| !(name.starts_with("it computes") && left.contains("conditions.0"));

@@ -4,7 +4,7 @@
 //! (`endpoints[].conditions`), the nodes and Leases of their endpoints, and at the start the Deployment behind them.
 //! *When unknown*: a list was not read, or an endpoint that would decide cannot be placed on a node.
 
-use super::support::dns::{self, Dns, Lack};
+use super::support::dns::{self, Dns, Shortage};
 use super::support::nodes;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
@@ -33,26 +33,26 @@ fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::CorednsReplicas, input);
     let dns = dns::read(&mut draft, input);
     if input.moment != Moment::Handover {
-        rollout(&mut draft, input);
+        check_rollout(&mut draft, input);
     }
-    let pass = dns.map(|dns| count(&mut draft, input, &dns)).unwrap_or_default();
+    let pass = dns.map(|dns| check_count(&mut draft, input, &dns)).unwrap_or_default();
     dns::no_worse_than_baseline(input, draft.finish(pass))
 }
 
 /// Counts, and says what a pass says.
-fn count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> String {
-    let (wanted, without_target) = wanted(input, dns);
-    let counted = dns.places().filter(|node| !without_target || *node != input.target).count();
+fn check_count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> String {
+    let (wanted, without_target) = required_endpoints(input, dns);
+    let counted = dns.serving_nodes().filter(|node| !without_target || *node != input.target).count();
     let place = if without_target { format!(" not on {}", input.target) } else { String::new() };
     let noun = if counted == 1 { "endpoint" } else { "endpoints" };
     let message = format!("{counted} ready DNS {noun}{place} behind {}, wanted {wanted}", dns.backend);
     if counted < wanted {
         let field = if without_target { "ready endpoints not on the target" } else { "ready endpoints" };
-        let lack = Lack { reason: Reason::CoreDNSReplicasInsufficient, field, message };
-        dns.lacking(draft, counted, wanted, lack);
+        let lack = Shortage { reason: Reason::CoreDNSReplicasInsufficient, field, message };
+        dns.report_shortage(draft, counted, wanted, lack);
         return String::new();
     }
-    format!("{message}: {}", dns.told())
+    format!("{message}: {}", dns.describe())
 }
 
 /// How many, and whether those on the target are left out.
@@ -60,7 +60,7 @@ fn count(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>) -> String 
 /// After the cordon the evicted pod may have nowhere to go (k3s spreads strictly; an autoscaler that counts
 /// schedulable nodes lowers its target), so the number falls to one unless two other nodes could take it. Others
 /// count as schedulable while they are not cordoned: one that is not Ready stops the run by `nodes-ready`.
-fn wanted(input: &GateInput<'_>, dns: &Dns<'_>) -> (usize, bool) {
+fn required_endpoints(input: &GateInput<'_>, dns: &Dns<'_>) -> (usize, bool) {
     let full = usize::try_from(input.settings.coredns.min_replicas).unwrap_or(usize::MAX);
     if input.moment != Moment::Handover {
         return (full, false);
@@ -71,13 +71,13 @@ fn wanted(input: &GateInput<'_>, dns: &Dns<'_>) -> (usize, bool) {
 }
 
 /// A rollout in progress replaces the very pods that are counted; its end is waited for before a node is touched.
-fn rollout<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
-    let mut unheard = Draft::new(GateId::CorednsReplicas, input);
+fn check_rollout<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+    let mut scratch = Draft::new(GateId::CorednsReplicas, input);
     // The Services were read, and reported, with the endpoints.
-    let Some(services) = dns::services(&mut unheard, input) else { return };
+    let Some(services) = dns::services(&mut scratch, input) else { return };
     let Some((behind, _)) = dns::deployments(draft, input, &services) else { return };
     for deployment in behind {
-        let Some((field, value, wanted)) = behind_its_spec(deployment) else { continue };
+        let Some((field, value, wanted)) = rollout_lag(deployment) else { continue };
         let object = format!("Deployment {}", deployment.metadata.full_name());
         let message = format!("{object} is being rolled out: {field} is {value}, wanted {wanted}");
         let evidence = vec![Evidence::new(object, field, value, wanted)];
@@ -85,7 +85,7 @@ fn rollout<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
     }
 }
 
-fn behind_its_spec(deployment: &Deployment) -> Option<(&'static str, String, String)> {
+fn rollout_lag(deployment: &Deployment) -> Option<(&'static str, String, String)> {
     let number = |value: Option<i64>| value.map_or_else(|| "missing".to_owned(), |value| value.to_string());
     if deployment.observed_generation != deployment.metadata.generation {
         let (seen, wanted) = (number(deployment.observed_generation), number(deployment.metadata.generation));
@@ -107,11 +107,11 @@ mod tests {
     use crate::facts::{FailureKind, Observation};
 
     /// Bends the world of a row.
-    type Bend = fn(&mut World);
+    type Mutation = fn(&mut World);
     /// Bends the case of a row.
-    type Shape = fn(&mut Case);
+    type Configure = fn(&mut Case);
 
-    type Row = (&'static str, Bend, Shape, Status, Reason, &'static str);
+    type Row = (&'static str, Mutation, Configure, Status, Reason, &'static str);
 
     fn slice(world: &mut World) -> &mut Value {
         world.named(SourceId::EndpointSlices, "kube-dns-x4k2p")
@@ -158,12 +158,12 @@ mod tests {
     }
 
     fn check_all(rows: Vec<Row>) {
-        for (name, bend, shape, status, reason, message) in rows {
+        for (name, mutate, configure, status, reason, message) in rows {
             let mut world = World::healthy();
-            bend(&mut world);
+            mutate(&mut world);
             let mut case = world.case();
-            shape(&mut case);
-            let finding = case.ask(&GATE);
+            configure(&mut case);
+            let finding = case.evaluate(&GATE);
             assert_eq!((finding.status, finding.reason, finding.message.as_str()), (status, reason, message), "{name}");
         }
     }
@@ -194,7 +194,7 @@ mod tests {
 
     #[test]
     #[rustfmt::skip]
-    fn finding_who_answers() {
+    fn endpoint_discovery() {
         check_all(vec![
             ("scaled to zero: endpoints null", |world| slice(world)["endpoints"] = Value::Null, start, BLOCK, Reason::CoreDNSNotFound, "nothing answers DNS: Service kube-system/kube-dns: no endpoint"),
             ("a Service without slices", |world| world.of(SourceId::EndpointSlices).clear(), start, BLOCK, Reason::CoreDNSNotFound, "nothing answers DNS: Service kube-system/kube-dns: no endpoint"),
@@ -226,7 +226,7 @@ mod tests {
     #[test]
     #[rustfmt::skip]
     fn handing_over() {
-        let on_target: Bend = |world| slice(world)["endpoints"][1]["nodeName"] = json!("worker2");
+        let on_target: Mutation = |world| slice(world)["endpoints"][1]["nodeName"] = json!("worker2");
         check_all(vec![
             ("two others are schedulable, one endpoint is still on the target", on_target, handover, BLOCK, FEW, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns, wanted 2: coredns-a on worker1, coredns-b on worker2"),
             ("k8s-snap#2811: one other is cordoned, so one endpoint will do", |world| { only_one(world); world.named(SourceId::Nodes, "worker3")["spec"]["unschedulable"] = json!(true); }, handover, PASS, Reason::Passed, "1 ready DNS endpoint not on worker2 behind Service kube-system/kube-dns, wanted 1: coredns-a on worker1"),
@@ -240,7 +240,7 @@ mod tests {
 
     #[test]
     #[rustfmt::skip]
-    fn what_cannot_be_read() {
+    fn unreadable_sources() {
         let failed = "services could not be read (forbidden): no";
         let old = "what is known of endpoint-slices is 31 s old, allowed are 30 s";
         check_all(vec![
@@ -254,14 +254,14 @@ mod tests {
     }
 
     #[test]
-    fn settling_asks_for_no_worse_than_the_start() {
+    fn settle_requires_no_worse_than_the_start() {
         let before = |endpoints: &[Value]| {
             let mut world = World::healthy();
             slice(&mut world)["endpoints"] = json!(endpoints);
             world.case()
         };
         let one = [dns_endpoint("coredns-a", "worker1")];
-        let baseline = before(&one).ask(&GATE);
+        let baseline = before(&one).evaluate(&GATE);
         let rows: [(&str, Vec<Value>, Status); 3] = [
             ("the same shortage", one.to_vec(), Status::Warn),
             ("healed", vec![dns_endpoint("coredns-a", "worker1"), dns_endpoint("coredns-b", "worker3")], Status::Pass),
@@ -279,13 +279,13 @@ mod tests {
             let mut case = before(&endpoints).with_run();
             case.moment = Moment::Settle;
             case.run.as_mut().expect("a run").baseline = vec![baseline.clone()];
-            let finding = case.ask(&GATE);
+            let finding = case.evaluate(&GATE);
             assert_eq!(finding.status, status, "{name}: {}", finding.message);
         }
     }
 
     #[test]
-    fn no_spoilt_path_turns_a_block_into_a_pass() {
+    fn mutations_do_not_turn_a_block_into_a_pass() {
         // By definition of the API: an endpoint's absent `ready` means true (EndpointConditions).
         let unready = [
             "endpoint-slices kube-dns-x4k2p: endpoints.1.conditions.ready deleted",
@@ -295,7 +295,7 @@ mod tests {
         ];
         // By definition of the API: an absent `spec.replicas` means 1 (apps/v1).
         let one_replica = ["deployments coredns: spec.replicas deleted", "deployments coredns: spec.replicas nulled"];
-        let rows: [(&str, Bend, Shape, &[&str]); 7] = [
+        let rows: [(&str, Mutation, Configure, &[&str]); 7] = [
             ("one pod with two addresses", dual, start, &[]),
             (
                 "a single endpoint",
@@ -343,10 +343,10 @@ mod tests {
                 &[],
             ),
         ];
-        for (name, bend, shape, allowed) in rows {
+        for (name, mutate, configure, allowed) in rows {
             let mut world = World::healthy();
-            bend(&mut world);
-            let left = survivors(&GATE, &world, shape);
+            mutate(&mut world);
+            let left = survivors(&GATE, &world, configure);
             assert_eq!(left, allowed, "{name}");
         }
     }

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use super::support::dns::{self, Dns, Lack};
+use super::support::dns::{self, Dns, Shortage};
 use super::support::flight;
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
@@ -26,7 +26,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "DNS endpoints on two different Ready nodes, one of which stays",
     check,
-    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -38,22 +38,22 @@ fn check(input: &GateInput<'_>) -> Finding {
     let away = if leaving { flight::nodes_in_flight(&mut draft, input, &nodes) } else { None };
     let mut pass = String::new();
     if let Some(dns) = dns {
-        let nodes: BTreeSet<&str> = dns.places().collect();
+        let nodes: BTreeSet<&str> = dns.serving_nodes().collect();
         if input.moment != Moment::Handover {
-            distinct(&mut draft, input, &dns, nodes.len());
+            check_distinct_nodes(&mut draft, input, &dns, nodes.len());
         }
         if let Some(away) = away {
-            stays(&mut draft, input, &dns, &away);
+            check_remaining_endpoint(&mut draft, input, &dns, &away);
         }
-        pass = format!("ready DNS endpoints on {}: {}", ready_nodes(nodes.len()), dns.told());
+        pass = format!("ready DNS endpoints on {}: {}", ready_nodes(nodes.len()), dns.describe());
     }
     dns::no_worse_than_baseline(input, draft.finish(pass))
 }
 
 /// The nodes that may get another answer than the rest at the start: those that answer DNS.
-fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let dns = dns::read(&mut Draft::new(GateId::CorednsSpread, input), input);
-    let places: BTreeSet<&str> = dns.iter().flat_map(Dns::places).collect();
+    let places: BTreeSet<&str> = dns.iter().flat_map(Dns::serving_nodes).collect();
     input.facts.nodes.good().map(|node| node.metadata.name.as_str()).filter(|name| places.contains(name)).collect()
 }
 
@@ -61,20 +61,21 @@ fn ready_nodes(count: usize) -> String {
     if count == 1 { "1 Ready node".to_owned() } else { format!("{count} Ready nodes") }
 }
 
-fn distinct(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>, nodes: usize) {
+fn check_distinct_nodes(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>, nodes: usize) {
     let wanted = usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX);
     if nodes < wanted {
         let message = format!("ready DNS endpoints on {}, wanted {wanted}", ready_nodes(nodes));
-        let lack = Lack { reason: Reason::CoreDNSReplicasColocated, field: "Ready nodes with an endpoint", message };
-        dns.lacking(draft, nodes, wanted, lack);
+        let lack =
+            Shortage { reason: Reason::CoreDNSReplicasColocated, field: "Ready nodes with an endpoint", message };
+        dns.report_shortage(draft, nodes, wanted, lack);
     }
 }
 
 /// At least one endpoint must be on a node that stays. Where `min_nodes` is at most one the operator has accepted
 /// that DNS moves with the node: before a drain that is told, and not held.
-fn stays(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>, away: &BTreeSet<&str>) {
+fn check_remaining_endpoint(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>, away: &BTreeSet<&str>) {
     let leaving = |node: &str| node == input.target || away.contains(node);
-    let staying = dns.places().filter(|node| !leaving(node)).count();
+    let staying = dns.serving_nodes().filter(|node| !leaving(node)).count();
     let wanted = usize::try_from(input.settings.coredns.min_nodes).unwrap_or(usize::MAX).min(1);
     if staying >= wanted {
         return;
@@ -84,13 +85,13 @@ fn stays(draft: &mut Draft<'_>, input: &GateInput<'_>, dns: &Dns<'_>, away: &BTr
     let moves = input.moment == Moment::Start
         && input.strategy == Strategy::Drain
         && input.settings.coredns.min_nodes <= 1
-        && dns.places().any(|node| node == input.target);
+        && dns.serving_nodes().any(|node| node == input.target);
     if moves {
         let evidence = Evidence::new(&dns.backend, field, "0", ">= 1");
-        let message = format!("{message}: DNS fails until its pod has moved: {}", dns.told());
+        let message = format!("{message}: DNS fails until its pod has moved: {}", dns.describe());
         draft.warn(Reason::CoreDNSOnlyOnTarget, message, evidence);
     } else {
-        dns.lacking(draft, staying, wanted, Lack { reason: Reason::CoreDNSOnlyOnTarget, field, message });
+        dns.report_shortage(draft, staying, wanted, Shortage { reason: Reason::CoreDNSOnlyOnTarget, field, message });
     }
 }
 
@@ -183,16 +184,16 @@ mod tests {
     }
 
     #[test]
-    fn no_spoilt_path_turns_a_block_into_a_pass() {
-        for (name, bend, shape, status, ..) in ROWS {
+    fn mutations_do_not_turn_a_block_into_a_pass() {
+        for (name, mutate, configure, status, ..) in ROWS {
             // An endpoint's absent `ready` means true (EndpointConditions): that path is allowed.
             let allowed = |left: &String| left.contains("endpoints.1.conditions");
             if *status != BLOCK {
                 continue;
             }
             let mut world = World::healthy();
-            bend(&mut world);
-            let left = survivors(&GATE, &world, shape);
+            mutate(&mut world);
+            let left = survivors(&GATE, &world, configure);
             let left: Vec<String> = left.into_iter().filter(|left| !allowed(left)).collect();
             assert_eq!(left, Vec::<String>::new(), "{name}");
         }

@@ -21,9 +21,9 @@ pub const REASONS: &[Reason] =
     &[Reason::CustomGateFalse, Reason::CustomGateFieldAbsent, Reason::CustomGateSelectorEmpty];
 
 /// Asks one that is not switched off, for what its policy makes of the answer.
-pub(crate) fn ask(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
+pub(crate) fn evaluate_gate(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
     let mut finding = check(gate, input);
-    if !finding.stops() {
+    if !finding.blocks() {
         return finding;
     }
     if let Some(why) = gate.self_dependence(&[input.moment]).filter(|_| finding.status == Status::Block) {
@@ -41,31 +41,31 @@ pub(crate) fn ask(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
 fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
     let id = gate.gate();
     let mut draft = Draft::new(id, input);
-    let asks = gate.question_about(input.target).map(|question| one_line(&question.to_string())).unwrap_or_default();
-    let node = if gate.names_the_node() { input.target } else { "" };
+    let condition = gate.check_for(input.target).map(|question| one_line(&question.to_string())).unwrap_or_default();
+    let node = if gate.is_per_node() { input.target } else { "" };
     let unread = |how: &str| Evidence::new(id.as_str(), "read", how, "an answer");
     match (input.facts.custom.get(&(gate.id, node.to_owned())), SourceId::custom_at(input.moment)) {
         (Some(Observation::NotAsked), _) if input.run.is_none() => {
-            return draft.not_applicable(Reason::NotAsked, format!("a dump cannot say whether {asks}"));
+            return draft.not_applicable(Reason::NotAsked, format!("a dump cannot say whether {condition}"));
         }
         (Some(Observation::Failed { kind, detail, .. }), _) => {
             let message = format!("no answer ({kind}): {}", one_line(detail));
-            fault(&mut draft, gate, input, Reason::ObservationFailed, message, unread(kind.as_str()));
+            add_problem(&mut draft, gate, input, Reason::ObservationFailed, message, unread(kind.as_str()));
         }
         (Some(Observation::Absent { .. }), _) => {
-            let message = format!("the cluster does not have the kind: {asks}");
-            fault(&mut draft, gate, input, Reason::CustomGateSelectorEmpty, message, unread("absent"));
+            let message = format!("the cluster does not have the kind: {condition}");
+            add_problem(&mut draft, gate, input, Reason::CustomGateSelectorEmpty, message, unread("absent"));
         }
         (Some(known @ Observation::Known { .. }), Some(source)) => {
             let Read::Known(faults) = draft.observe(source, known) else { return draft.finish("") };
             for (reason, evidence) in faults {
                 let Evidence { object, field, value, .. } = evidence;
                 let message = match reason {
-                    Reason::CustomGateFalse => format!("does not hold: {asks}"),
-                    Reason::CustomGateSelectorEmpty => format!("nothing to judge: {asks}"),
+                    Reason::CustomGateFalse => format!("does not hold: {condition}"),
+                    Reason::CustomGateSelectorEmpty => format!("nothing to judge: {condition}"),
                     _ => format!("{object}: {field} is {value}"),
                 };
-                fault(&mut draft, gate, input, *reason, message, evidence.clone());
+                add_problem(&mut draft, gate, input, *reason, message, evidence.clone());
             }
         }
         _ if node.is_empty() || input.run.is_some() => {
@@ -76,10 +76,10 @@ fn check(gate: &CustomGate, input: &GateInput<'_>) -> Finding {
             draft.unknown(Reason::NotAsked, message, unread("not asked"));
         }
     }
-    draft.finish(format!("holds: {asks}"))
+    draft.finish(format!("holds: {condition}"))
 }
 
-fn fault(
+fn add_problem(
     draft: &mut Draft<'_>,
     gate: &CustomGate,
     input: &GateInput<'_>,
@@ -108,9 +108,9 @@ mod tests {
     use crate::api::GateId;
     use crate::config::Settings;
     use crate::facts::FailureKind;
-    use crate::facts::custom::Answer;
+    use crate::facts::custom::CustomResult;
 
-    fn case(more: &str, answer: Observation<Answer>) -> Case {
+    fn case(more: &str, answer: Observation<CustomResult>) -> Case {
         let text = format!("[[custom]]\nid = 'custom-a'\nhttp.url = 'http://$node/taints?token=secret'\n{more}");
         let mut case = Case { settings: Settings::parse(&text, "f").expect("settings"), ..Case::healthy() };
         case.facts.custom.insert((case.settings.custom[0].id, "worker2".to_owned()), answer);
@@ -125,12 +125,12 @@ mod tests {
         found(case).map(|finding| finding.status)
     }
 
-    fn says(reason: Reason, object: &str) -> Observation<Answer> {
+    fn says(reason: Reason, object: &str) -> Observation<CustomResult> {
         Observation::Known { value: vec![(reason, Evidence::new(object, "f", "v", "w"))], at: now() }
     }
 
     #[test]
-    fn only_a_fresh_yes_about_this_node_passes() {
+    fn only_a_fresh_true_result_for_the_target_passes() {
         let yes = |age| Observation::Known { value: vec![], at: now() - jiff::SignedDuration::from_secs(age) };
         let rows = [
             (yes(60), Status::Pass),
@@ -149,13 +149,13 @@ mod tests {
         assert_eq!(status(&case("", Observation::NotAsked)), Some(Status::NotApplicable), "a dump");
         assert_eq!(status(&Case { target: "worker1".to_owned(), ..case("", yes(0)) }), Some(Status::Unknown));
         for hostile in ["", "a/../b", "a' || true || '", "a@b", ".."] {
-            assert_eq!(case("", yes(0)).settings.custom[0].question_about(hostile), None, "{hostile}");
+            assert_eq!(case("", yes(0)).settings.custom[0].check_for(hostile), None, "{hostile}");
         }
     }
 
     #[test]
-    fn it_is_asked_and_read_only_when_it_says_so() {
-        for (more, asked) in [
+    fn runs_only_when_enabled_for_the_moment() {
+        for (more, evaluated) in [
             ("", true),
             ("policy = 'off'", false),
             ("[gates]\ncustom-a = 'off'", false),
@@ -163,7 +163,7 @@ mod tests {
         ] {
             let case = case(more, Observation::NotAsked);
             let read = sources_of(Moment::Start, &case.settings).contains(&SourceId::CustomAtStart);
-            assert_eq!((found(&case).is_some(), read), (asked, asked), "{more}");
+            assert_eq!((found(&case).is_some(), read), (evaluated, evaluated), "{more}");
         }
     }
 
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn another_number_than_before_is_not_excused() {
+    fn changed_value_blocks_after_the_reboot() {
         let of = |value| {
             let value = vec![(Reason::CustomGateFalse, Evidence::new("a", "status", value, "200"))];
             case("moments = ['start', 'settle']", Observation::Known { value, at: now() })
@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_has_its_runbook_and_says_when_it_may_be_our_own_doing() {
+    fn block_includes_the_runbook_and_the_self_dependence_hint() {
         let mut both =
             case("moments = ['start', 'verify']\nrunbook = \"Wait.\\nThen ask.\"", says(Reason::CustomGateFalse, "a"));
         assert_eq!(

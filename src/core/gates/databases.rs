@@ -30,17 +30,17 @@
 //! `runbooks/Database*.md`
 
 mod cluster;
-mod labelled;
+mod labeled;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
 
-use super::support::each::{Concerns, Spread, nodes_that};
+use super::support::batch::{AffectedIndex, Affects, nodes_that};
 use super::support::storage::{NodeIndex, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
-use cluster::Judge;
+use cluster::ClusterCheck;
 
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -57,11 +57,11 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "PostgreSQL clusters (CloudNativePG) and databases by label whole; a primary on the node can move",
     check,
-    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
 
 /// The workers whose finding at moment `start` may differ from that of the other workers.
-fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let mut apart = BTreeSet::new();
     for source in GATE.reads {
         let pods = match source {
@@ -78,14 +78,14 @@ fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Databases, input);
-    labelled::judge(&mut draft, input);
+    labeled::check(&mut draft, input);
     let others = input.settings.databases.len();
     let labelled = format!("none of {others} databases by label is in the way");
     let clusters = match draft.read(SourceId::CnpgClusters, &input.facts.cnpg_clusters) {
         Read::Known(clusters) => clusters,
         Read::Unreadable => return draft.finish(""),
-        Read::NotAsked | Read::Absent if others > 0 => return draft.finish(labelled),
-        Read::NotAsked => return draft.not_applicable(Reason::NotAsked, "this input holds no PostgreSQL clusters"),
+        Read::NotQueried | Read::Absent if others > 0 => return draft.finish(labelled),
+        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "this input holds no PostgreSQL clusters"),
         Read::Absent => {
             let message = "CloudNativePG is not installed (no clusters.postgresql.cnpg.io)";
             return draft.not_applicable(Reason::NotInstalled, message);
@@ -97,20 +97,21 @@ fn check(input: &GateInput<'_>) -> Finding {
     let nodes = NodeIndex::read(&mut draft, input);
     let pods = required(&mut draft, SourceId::CnpgPods, &input.facts.cnpg_pods, "there are PostgreSQL clusters");
     if let (Some(nodes), Some(pods)) = (nodes, pods) {
-        let by_namespace = Spread::new(pods.items, |pod| {
-            Concerns::of(pod.metadata.namespace.is_empty(), [pod.metadata.namespace.as_str()])
+        let by_namespace = AffectedIndex::new(pods.items, |pod| {
+            Affects::of(pod.metadata.namespace.is_empty(), [pod.metadata.namespace.as_str()])
         });
         for cluster in &clusters {
             if cluster.metadata.deletion_timestamp.is_none() {
-                Judge::new(input, &nodes, &by_namespace.of(&cluster.metadata.namespace), cluster).judge(&mut draft);
+                ClusterCheck::new(input, &nodes, &by_namespace.of(&cluster.metadata.namespace), cluster)
+                    .check(&mut draft);
             }
         }
     }
     let all = clusters.len();
-    let told = match input.moment {
+    let summary = match input.moment {
         Moment::Start => format!("{all} PostgreSQL clusters can do without {}", input.target),
         Moment::Handover => format!("no primary of {all} PostgreSQL clusters is on {}", input.target),
         _ => format!("all {all} PostgreSQL clusters are whole"),
     };
-    draft.finish(if others > 0 { format!("{told}; {labelled}") } else { told })
+    draft.finish(if others > 0 { format!("{summary}; {labelled}") } else { summary })
 }

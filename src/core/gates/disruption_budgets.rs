@@ -26,10 +26,10 @@
 mod tests;
 
 use super::support::drain;
-use super::support::listing::{built_in, lacks};
+use super::support::listing::{read_built_in, report_missing_field};
 use super::{Draft, GateInput, GateSpec, Options, spec_of};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
-use crate::drain::{BudgetLook, DrainPlan, Verdict};
+use crate::drain::{BudgetSummary, BudgetVerdict, DrainPlan};
 
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -48,22 +48,22 @@ fn check(input: &GateInput<'_>) -> Finding {
     if input.strategy == Strategy::CordonOnly {
         return draft.not_applicable(Reason::Passed, "cordon-only evicts no pod, so no budget is asked");
     }
-    let budgets = built_in(&mut draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
+    let budgets = read_built_in(&mut draft, SourceId::PodDisruptionBudgets, &input.facts.pod_disruption_budgets);
     for budget in budgets.iter().flat_map(|all| &all.items).filter(|one| one.metadata.namespace.is_empty()) {
-        lacks(&mut draft, "PodDisruptionBudget", &budget.metadata, "metadata.namespace", "a namespace");
+        report_missing_field(&mut draft, "PodDisruptionBudget", &budget.metadata, "metadata.namespace", "a namespace");
     }
-    let Some(view) = drain::view(&mut draft, input) else { return draft.finish("") };
+    let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish("") };
     let plan = DrainPlan::of(&view, input.settings.run.drain_timeout_seconds);
     for pod in plan.never.iter().filter(|pod| pod.reason == Reason::DisruptionBudgetsOverlap) {
         let name = format!("{}/{}", pod.namespace, pod.name);
         let evidence = Evidence::new(format!("Pod {name}"), "PodDisruptionBudgets that cover it", "2 or more", "1");
         draft.block(Reason::DisruptionBudgetsOverlap, format!("{name} {}; {}", pod.why, pod.remedy), evidence);
     }
-    for budget in plan.budgets_that_are(Verdict::Permanent) {
-        draft.block(Reason::DisruptionBudgetPermanent, told(budget), evidence(budget));
+    for budget in plan.budgets_with(BudgetVerdict::Permanent) {
+        draft.block(Reason::DisruptionBudgetPermanent, describe(budget), evidence(budget));
     }
-    for budget in plan.budgets_that_are(Verdict::Now).filter(|budget| !is_judged_elsewhere(input, budget)) {
-        draft.warn(Reason::DisruptionBudgetExhausted, told(budget), evidence(budget));
+    for budget in plan.budgets_with(BudgetVerdict::Now).filter(|budget| !is_checked_by_another_gate(input, budget)) {
+        draft.warn(Reason::DisruptionBudgetExhausted, describe(budget), evidence(budget));
     }
     draft.finish(plan.verdict_line())
 }
@@ -77,24 +77,24 @@ const AT_ZERO_BY_DESIGN: &[(&str, Option<&str>, GateId)] = &[
 ];
 
 /// Whether it is one of those, has the healthy pods that it wants, and its gate is asked.
-fn is_judged_elsewhere(input: &GateInput<'_>, look: &BudgetLook) -> bool {
+fn is_checked_by_another_gate(input: &GateInput<'_>, assessment: &BudgetSummary) -> bool {
     let mut all = input.facts.pod_disruption_budgets.good();
-    let budget = all.find(|one| one.metadata.namespace == look.namespace && one.metadata.name == look.name);
-    let whole = budget.filter(|one| one.is_observed() && one.current_healthy >= one.desired_healthy);
-    let Some(selector) = whole.and_then(|one| one.selector.as_ref()) else { return false };
+    let budget = all.find(|one| one.metadata.namespace == assessment.namespace && one.metadata.name == assessment.name);
+    let satisfied = budget.filter(|one| one.is_observed() && one.current_healthy >= one.desired_healthy);
+    let Some(selector) = satisfied.and_then(|one| one.selector.as_ref()) else { return false };
     AT_ZERO_BY_DESIGN.iter().any(|(key, value, gate)| {
         selector.match_labels.get(*key).is_some_and(|found| value.is_none_or(|value| found == value))
             && spec_of(*gate).is_some_and(|gate| gate.policy(input.settings) != Policy::Off)
     })
 }
 
-fn told(budget: &BudgetLook) -> String {
-    let BudgetLook { namespace, name, why, advice, .. } = budget;
+fn describe(budget: &BudgetSummary) -> String {
+    let BudgetSummary { namespace, name, why, advice, .. } = budget;
     let advice = if advice.is_empty() { String::new() } else { format!("; {advice}") };
     format!("budget {namespace}/{name}: {why}{advice}")
 }
 
-fn evidence(budget: &BudgetLook) -> Evidence {
+fn evidence(budget: &BudgetSummary) -> Evidence {
     let object = format!("PodDisruptionBudget {}/{}", budget.namespace, budget.name);
     Evidence::new(object, "status.disruptionsAllowed", budget.allowed.to_string(), ">= 1")
 }

@@ -14,13 +14,13 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::support::each::{ends_a_name, nodes_that};
+use super::support::batch::{is_name_boundary, nodes_that};
 use super::support::nodes;
 use super::support::reading::{deletion_taint, in_flight, installed, node_exists, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
-use crate::api::{Evidence, Finding, GateId, Heals, Moment, Outcome, Policy, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Moment, Outcome, Policy, Reason, SelfResolving, SourceId, Status};
 use crate::facts::{DaemonSet, Maintenance, Node};
-use crate::kured::hold::{is_of, owner_of};
+use crate::kured::hold::{belongs_to_run, owner_of};
 use crate::kured::lock::{Entry, Format, Lock, MANUAL};
 use crate::kured::lock_annotations;
 use crate::mutant;
@@ -39,19 +39,19 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "fewer other nodes unavailable than the limit; no foreign kured lock of an existing node",
     check,
-    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
 
 /// The workers whose finding at moment `start` may differ from that of the other workers.
-fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
-    let mut apart = nodes_that(input, |node| node.is_cordoned() || deletion_taint(node).is_some());
-    apart.extend(nodes_that(input, |node| nodes::not_ready(node).is_some()));
-    apart.extend(facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
+    let mut special = nodes_that(input, |node| node.is_cordoned() || deletion_taint(node).is_some());
+    special.extend(nodes_that(input, |node| nodes::not_ready(node).is_some()));
+    special.extend(facts.maintenances.good().filter(|run| run.in_flight()).map(|run| run.node_name.as_str()));
     // Holders of kured's lock, wherever it is and whatever its format.
     let texts = facts.daemon_sets.good().flat_map(|one| one.metadata.annotations.values());
-    apart.extend(texts.flat_map(|text| text.split(ends_a_name)));
-    apart
+    special.extend(texts.flat_map(|text| text.split(is_name_boundary)));
+    special
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -65,7 +65,7 @@ fn check(input: &GateInput<'_>) -> Finding {
         let runs = in_flight(&maintenances.unwrap_or_default());
         let unavailable = unavailable(input, all, &runs);
         count = unavailable.len();
-        judge_count(input, &mut draft, all, &unavailable);
+        check_count(input, &mut draft, all, &unavailable);
         wait_for_unsettled_runs(input, &mut draft, &runs);
         let (locks, hidden) = lock_annotations(&daemon_sets.unwrap_or_default());
         for (daemon_set, problem) in hidden {
@@ -75,16 +75,16 @@ fn check(input: &GateInput<'_>) -> Finding {
             draft.unknown(Reason::KuredLockUnreadable, message, evidence);
         }
         for (daemon_set, key) in locks {
-            judge_lock(input, &mut draft, daemon_set, &key, &runs);
+            check_lock(input, &mut draft, daemon_set, &key, &runs);
         }
     }
     let limit = input.settings.limits.max_unavailable;
-    draft.finish(format!("{}, fewer than {limit}; nobody else holds kured's lock", counted(count)))
+    draft.finish(format!("{}, fewer than {limit}; nobody else holds kured's lock", unavailable_count(count)))
 }
 
 /// Whatever the limit, no run starts while the cluster has not recovered from another one.
 fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &BTreeMap<&str, &Maintenance>) {
-    if input.moment != Moment::Start || draft.stops() {
+    if input.moment != Moment::Start || draft.is_blocking() {
         return;
     }
     let unsettled = [Outcome::NotSettled.as_str(), Reason::WorkloadNotRecovered.as_str()];
@@ -101,7 +101,7 @@ fn wait_for_unsettled_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, runs: &
     }
 }
 
-fn counted(count: usize) -> String {
+fn unavailable_count(count: usize) -> String {
     if count == 1 { "1 other node is unavailable".to_owned() } else { format!("{count} other nodes are unavailable") }
 }
 
@@ -123,7 +123,7 @@ fn unavailable<'a>(
     for node in nodes::others(input, all) {
         let name = node.metadata.name.as_str();
         if let Some((_, since, evidence)) = nodes::not_ready(node) {
-            note(&mut found, name, node.is_control_plane(), "NotReady".to_owned(), since, evidence);
+            mark_unavailable(&mut found, name, node.is_control_plane(), "NotReady".to_owned(), since, evidence);
         }
         let object = format!("Node {name}");
         let cordoned = node.is_cordoned();
@@ -133,11 +133,18 @@ fn unavailable<'a>(
             let field = if node.unschedulable { "spec.unschedulable" } else { "spec.taints" };
             let seen = if node.unschedulable { format!("true{by}") } else { Node::UNSCHEDULABLE_TAINT.to_owned() };
             let evidence = Evidence::new(&object, field, seen, "not cordoned");
-            note(&mut found, name, node.is_control_plane(), format!("cordoned{by}"), None, evidence);
+            mark_unavailable(&mut found, name, node.is_control_plane(), format!("cordoned{by}"), None, evidence);
         }
         if let Some(taint) = deletion_taint(node) {
             let evidence = Evidence::new(&object, "spec.taints", taint, "not about to be deleted");
-            note(&mut found, name, node.is_control_plane(), "about to be deleted".to_owned(), None, evidence);
+            mark_unavailable(
+                &mut found,
+                name,
+                node.is_control_plane(),
+                "about to be deleted".to_owned(),
+                None,
+                evidence,
+            );
         }
     }
     for (&name, run) in runs {
@@ -150,12 +157,12 @@ fn unavailable<'a>(
         let record = format!("Maintenance {}", run.metadata.name);
         let evidence = Evidence::new(&record, "status.phase", run.phase.as_str(), "ended");
         let why = format!("in flight ({record}, {})", run.phase);
-        note(&mut found, name, control_plane, why, None, evidence);
+        mark_unavailable(&mut found, name, control_plane, why, None, evidence);
     }
     found
 }
 
-fn note<'a>(
+fn mark_unavailable<'a>(
     found: &mut BTreeMap<&'a str, Unavailable>,
     name: &'a str,
     control_plane: bool,
@@ -168,7 +175,7 @@ fn note<'a>(
     entry.evidence.value = entry.why.join(", ");
 }
 
-fn judge_count(input: &GateInput<'_>, draft: &mut Draft<'_>, all: &[&Node], unavailable: &BTreeMap<&str, Unavailable>) {
+fn check_count(input: &GateInput<'_>, draft: &mut Draft<'_>, all: &[&Node], unavailable: &BTreeMap<&str, Unavailable>) {
     let limit = input.settings.limits.max_unavailable;
     let count = u32::try_from(unavailable.len()).unwrap_or(u32::MAX);
     mutant!(StartsTwo => let limit = u32::MAX);
@@ -182,7 +189,7 @@ fn judge_count(input: &GateInput<'_>, draft: &mut Draft<'_>, all: &[&Node], unav
     let message = if count >= limit {
         let listed = named(&mut described);
         let colon = if listed.is_empty() { "" } else { ": " };
-        let counted = counted(unavailable.len());
+        let counted = unavailable_count(unavailable.len());
         format!("{counted}, allowed are fewer than {limit} (max_unavailable){colon}{listed}")
     } else if strict && !servers.is_empty() {
         let listed = named(&mut described);
@@ -198,7 +205,7 @@ fn judge_count(input: &GateInput<'_>, draft: &mut Draft<'_>, all: &[&Node], unav
     draft.add(Status::Block, Reason::TooManyUnavailable, message, since, evidence);
 }
 
-fn judge_lock(
+fn check_lock(
     input: &GateInput<'_>,
     draft: &mut Draft<'_>,
     daemon_set: &DaemonSet,
@@ -222,15 +229,15 @@ fn judge_lock(
     };
     for entry in lock.entries.iter().filter(|entry| entry.node_id != input.target) {
         let holder = &entry.node_id;
-        if input.run.is_some_and(|run| is_of(entry, input.target, &run.maintenance_uid)) {
+        if input.run.is_some_and(|run| belongs_to_run(entry, input.target, &run.maintenance_uid)) {
             continue;
         }
         if let Some(uid) = owner_of(entry) {
             // A list has room for the hold of a run of ours beside this one; its node is counted above.
-            let beside = lock.format == Format::Multi && runs.values().any(|run| run.metadata.uid == uid);
-            if !beside {
+            let concurrent = lock.format == Format::Multi && runs.values().any(|run| run.metadata.uid == uid);
+            if !concurrent {
                 let records: Vec<&Maintenance> = input.facts.maintenances.good().collect();
-                let message = super::kured::of_another_record(&object, entry, uid, &records);
+                let message = super::kured::describe_other_maintenance(&object, entry, uid, &records);
                 let evidence = Evidence::new(&object, &field, holder, "free, or this run's own");
                 draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
             }
@@ -241,12 +248,12 @@ fn judge_lock(
         if lock.format == Format::Multi && runs.contains_key(holder.as_str()) {
             continue;
         }
-        let age = age(input, entry);
+        let age = describe_age(input, entry);
         let evidence = Evidence::new(&object, &field, format!("{holder}{age}"), format!("free, or {}", input.target));
         if holder == MANUAL {
             let message = format!("a person holds kured's lock on {object} by hand (nodeID `{MANUAL}`){age}");
             draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
-            draft.heals(Heals::No, None);
+            draft.set_self_resolving(SelfResolving::No, None);
         } else if node_exists(input, holder) {
             let message = format!("node {holder} holds kured's lock on {object}{age}");
             draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
@@ -258,10 +265,10 @@ fn judge_lock(
 }
 
 /// `, since ...`, and whether the entry has expired: that does not free it, and it explains what kured does.
-fn age(input: &GateInput<'_>, entry: &Entry) -> String {
+fn describe_age(input: &GateInput<'_>, entry: &Entry) -> String {
     let since = entry.created.map_or_else(|| ", no time given".to_owned(), |created| format!(", since {created}"));
     let expired =
-        if entry.expired(input.now) { " (expired by its TTL, which proves nothing about the node)" } else { "" };
+        if entry.is_expired(input.now) { " (expired by its TTL, which proves nothing about the node)" } else { "" };
     format!("{since}{expired}")
 }
 

@@ -27,11 +27,11 @@
 #[cfg(test)]
 mod tests;
 
-use super::support::listing::not_asked;
+use super::support::listing::not_queried;
 use super::support::reading::{may_be_a_dump, was_failing};
 use super::{Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
-use crate::facts::flux::{Reconciled, Standing};
+use crate::facts::flux::{FluxObject, FluxState};
 use crate::facts::{Condition, Listed, Metadata};
 use crate::kured::installations;
 
@@ -48,22 +48,22 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 /// Characters of a condition's message that are shown: those of Helm fill pages.
-const SHOWN: usize = 160;
+const MAX_MESSAGE_CHARS: usize = 160;
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Gitops, input);
     let kustomizations = read(&mut draft, input, SourceId::FluxKustomizations, &input.facts.flux_kustomizations);
     let releases = read(&mut draft, input, SourceId::FluxHelmReleases, &input.facts.flux_helm_releases);
-    if kustomizations.is_none() && releases.is_none() && !draft.stops() {
+    if kustomizations.is_none() && releases.is_none() && !draft.is_blocking() {
         let message = "Flux is not installed (no kustomizations.kustomize.toolkit.fluxcd.io)";
         return draft.not_applicable(Reason::NotInstalled, message);
     }
     let kustomizations = kustomizations.unwrap_or_default().into_iter().map(|one| ("Kustomization", &one.0));
     let releases = releases.unwrap_or_default().into_iter().map(|one| ("HelmRelease", &one.0));
-    let all: Vec<(&str, &Reconciled)> = kustomizations.chain(releases).collect();
+    let all: Vec<(&str, &FluxObject)> = kustomizations.chain(releases).collect();
     for (kind, one) in &all {
         if one.metadata.deletion_timestamp.is_none() {
-            judge(input, &mut draft, kind, one);
+            check_object(input, &mut draft, kind, one);
         }
     }
     let count = all.len();
@@ -80,17 +80,17 @@ fn read<'a, T>(
     match draft.read(source, listed) {
         Read::Known(items) => Some(items),
         Read::Absent | Read::Unreadable => None,
-        Read::NotAsked if may_be_a_dump(input) => None,
-        Read::NotAsked => not_asked(draft, source),
+        Read::NotQueried if may_be_a_dump(input) => None,
+        Read::NotQueried => not_queried(draft, source),
     }
 }
 
-fn judge(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, one: &Reconciled) {
+fn check_object(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, one: &FluxObject) {
     let (name, object) = (one.metadata.full_name(), format!("{kind} {}", one.metadata.full_name()));
     let since = |condition: Option<&Condition>| condition.and_then(|condition| condition.last_transition);
-    let (status, reason, message, since, evidence) = match one.standing() {
-        Standing::Ready => return,
-        Standing::Suspended => {
+    let (status, reason, message, since, evidence) = match one.state() {
+        FluxState::Ready => return,
+        FluxState::Suspended => {
             let message = format!("{kind} {name} is suspended: nothing of it is applied until somebody resumes it");
             (
                 Status::Warn,
@@ -100,16 +100,16 @@ fn judge(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, one: &Reconci
                 Evidence::new(object, "spec.suspend", "true", "false"),
             )
         }
-        Standing::Reconciling(ready) => {
+        FluxState::Reconciling(ready) => {
             let value = ready
                 .map_or_else(|| "missing".to_owned(), |ready| format!("{} {}", ready.status.as_str(), ready.reason));
-            let message = format!("{kind} {name} is being applied{}", told(ready));
+            let message = format!("{kind} {name} is being applied{}", condition_suffix(ready));
             let evidence = Evidence::new(object, "status.conditions[Ready]", value, "True, of the present generation");
             (Status::Block, Reason::GitOpsReconciling, message, since(ready), evidence)
         }
-        Standing::Failing(condition) => {
+        FluxState::Failing(condition) => {
             let value = format!("{} {}", condition.status.as_str(), condition.reason);
-            let message = format!("{kind} {name} is failing{}", told(Some(condition)));
+            let message = format!("{kind} {name} is failing{}", condition_suffix(Some(condition)));
             let field = format!("status.conditions[{}]", condition.kind);
             let evidence = Evidence::new(object, field, value, "Ready=True");
             (Status::Block, Reason::GitOpsFailing, message, since(Some(condition)), evidence)
@@ -123,10 +123,10 @@ fn judge(input: &GateInput<'_>, draft: &mut Draft<'_>, kind: &str, one: &Reconci
     }
 }
 
-fn told(condition: Option<&Condition>) -> String {
+fn condition_suffix(condition: Option<&Condition>) -> String {
     let Some(condition) = condition else { return String::new() };
     let line = condition.message.lines().next().unwrap_or_default();
-    let mut shown: String = line.chars().take(SHOWN).collect();
+    let mut shown: String = line.chars().take(MAX_MESSAGE_CHARS).collect();
     let cut = shown.len() < condition.message.len();
     shown.truncate(shown.trim_end_matches('.').len());
     if cut {
@@ -142,18 +142,18 @@ fn told(condition: Option<&Condition>) -> String {
 
 /// Who applies the node's object and kured's DaemonSet, for the sentence: no judgement rests on it.
 fn owners(input: &GateInput<'_>) -> String {
-    let mut told = vec![String::new()];
+    let mut parts = vec![String::new()];
     let node = input.facts.nodes.good().find(|node| node.metadata.name == input.target);
     if let Some(owner) = node.and_then(|node| owner_of(&node.metadata)) {
-        told.push(format!("{owner} applies Node {}", input.target));
+        parts.push(format!("{owner} applies Node {}", input.target));
     }
     let daemon_sets: Vec<_> = input.facts.daemon_sets.good().collect();
     for installation in installations(&daemon_sets) {
         if let Some(owner) = owner_of(&installation.daemon_set.metadata) {
-            told.push(format!("{owner} applies {}", installation.object()));
+            parts.push(format!("{owner} applies {}", installation.object()));
         }
     }
-    told.join("; ")
+    parts.join("; ")
 }
 
 /// The labels that kustomize-controller and helm-controller put on what they apply.

@@ -16,7 +16,7 @@ use super::support::reading::{may_be_a_dump, required, required_value, was_faili
 use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::{Node, Observation};
-use crate::matrix::diagnosis::{Context, Seen, Shape, diagnose};
+use crate::matrix::diagnosis::{Context, ObservedCell, Shape, diagnose};
 use crate::matrix::{self, ApiServer, Cell, CellVerdict, Matrix};
 
 /// The row of this gate.
@@ -33,28 +33,28 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "every API server reaches every kubelet by a fresh connection",
     check,
-    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
 
 /// Names shown in one sentence; all are in the evidence.
-const SHOWN: usize = 5;
+const MAX_PATHS_SHOWN: usize = 5;
 
 /// One expected pair and what is known of it.
-struct Pair<'a> {
+struct ExpectedPath<'a> {
     server: &'a ApiServer,
     node: &'a Node,
     /// None if the sweep has no such cell.
     cell: Option<&'a Cell>,
     /// Why it only warns, if it is red.
-    excused: Option<String>,
+    exemption: Option<String>,
 }
 
-impl Pair<'_> {
+impl ExpectedPath<'_> {
     fn verdict(&self) -> CellVerdict {
         self.cell.map_or(CellVerdict::Unknown, |cell| cell.verdict)
     }
 
-    fn diagonal(&self) -> bool {
+    fn is_diagonal(&self) -> bool {
         self.server.node.as_deref() == Some(self.node.metadata.name.as_str())
             || self.cell.is_some_and(|cell| cell.diagonal)
     }
@@ -65,10 +65,10 @@ impl Pair<'_> {
         if detail.is_empty() { cell.verdict.to_string() } else { format!("{}: {detail}", cell.verdict) }
     }
 
-    fn seen(&self) -> Seen<'_> {
+    fn observation(&self) -> ObservedCell<'_> {
         let (server, node) = (&self.server.name, &self.node.metadata.name);
         let detail = self.cell.map_or("not in the sweep", |cell| cell.detail.as_str());
-        Seen { server, node, diagonal: self.diagonal(), verdict: self.verdict(), detail }
+        ObservedCell { server, node, diagonal: self.is_diagonal(), verdict: self.verdict(), detail }
     }
 
     fn evidence(&self) -> Evidence {
@@ -82,7 +82,7 @@ impl Pair<'_> {
 }
 
 fn check(input: &GateInput<'_>) -> Finding {
-    let mut finding = judge(input);
+    let mut finding = check_paths(input);
     if let (Some(matrix), Some(servers)) = (input.facts.matrix.known(), input.facts.api_servers.known()) {
         finding.message = [vec![finding.message], matrix::caveats(matrix.probe, servers)].concat().join("; ");
     }
@@ -90,11 +90,11 @@ fn check(input: &GateInput<'_>) -> Finding {
 }
 
 /// Whether a run asks that has touched its node, and this gate had nothing to say when it began.
-fn began_whole(input: &GateInput<'_>) -> bool {
+fn started_healthy(input: &GateInput<'_>) -> bool {
     input.moment != Moment::Start && input.run.is_some_and(|run| run.baseline.iter().all(|old| old.gate != GATE.id))
 }
 
-fn judge(input: &GateInput<'_>) -> Finding {
+fn check_paths(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::KubeletReachability, input);
     if matches!(input.facts.matrix, Observation::NotAsked) && may_be_a_dump(input) {
         return draft
@@ -108,52 +108,52 @@ fn judge(input: &GateInput<'_>) -> Finding {
         let evidence = Evidence::new(SourceId::ApiServers.as_str(), "expected API servers", "none", "at least one");
         draft.unknown(Reason::KubeletPathUnknown, "no API server is known, so no path can be judged", evidence);
     }
-    let mut pairs = expected(input, matrix, servers, &all);
-    excuse(input, &mut pairs);
-    broken(&mut draft, input, matrix, &pairs);
-    not_judged(&mut draft, &pairs);
-    let green = pairs.iter().filter(|pair| pair.verdict() == CellVerdict::Green).count();
+    let mut paths = expected_paths(input, matrix, servers, &all);
+    mark_exemptions(input, &mut paths);
+    report_broken(&mut draft, input, matrix, &paths);
+    report_unknown(&mut draft, &paths);
+    let reachable = paths.iter().filter(|path| path.verdict() == CellVerdict::Green).count();
     let without = if input.moment == Moment::Handover { format!(" (without {})", input.target) } else { String::new() };
-    if around_target(input, matrix) {
+    if is_limited_to_target(input, matrix) {
         let all = matrix.servers.len() * matrix.nodes.len();
         return draft.finish(format!(
-            "all {green} paths with an end on {} are whole{without}; {all} are more than are asked in full",
+            "all {reachable} paths with an end on {} are whole{without}; {all} are more than are asked in full",
             input.target
         ));
     }
-    draft.finish(format!("all {green} paths from {} API servers to the kubelets are whole{without}", servers.len()))
+    draft.finish(format!("all {reachable} paths from {} API servers to the kubelets are whole{without}", servers.len()))
 }
 
 /// The workers that may get another answer than the rest at the start: those with a pair that is not green. Where these
 /// are far more than may fail, it matters only to the first, which the evidence names.
-fn standing_out<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
+fn outliers<'a>(input: &GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let (Some(matrix), Some(servers)) = (facts.matrix.known(), facts.api_servers.known()) else {
         return BTreeSet::new();
     };
-    let pairs = expected(input, matrix, servers, &facts.nodes.good().collect::<Vec<_>>());
+    let paths = expected_paths(input, matrix, servers, &facts.nodes.good().collect::<Vec<_>>());
     let may_fail = usize::try_from(input.settings.limits.max_unavailable).unwrap_or(usize::MAX);
-    let mut red: BTreeMap<(&str, CellVerdict), Vec<&str>> = BTreeMap::new();
-    for pair in pairs.iter().filter(|pair| pair.verdict() != CellVerdict::Green && !pair.node.is_control_plane()) {
-        red.entry((&pair.server.name, pair.verdict())).or_default().push(&pair.node.metadata.name);
+    let mut failed: BTreeMap<(&str, CellVerdict), Vec<&str>> = BTreeMap::new();
+    for path in paths.iter().filter(|path| path.verdict() != CellVerdict::Green && !path.node.is_control_plane()) {
+        failed.entry((&path.server.name, path.verdict())).or_default().push(&path.node.metadata.name);
     }
     let first =
-        red.into_values().flat_map(|nodes| nodes.into_iter().take(may_fail.saturating_add(Finding::MAX_EVIDENCE)));
+        failed.into_values().flat_map(|nodes| nodes.into_iter().take(may_fail.saturating_add(Finding::MAX_EVIDENCE)));
     first.chain(matrix.around.as_deref()).collect()
 }
 
 /// The matrix is larger than what is asked in full: only what the target's maintenance can break is asked.
-fn around_target(input: &GateInput<'_>, matrix: &Matrix) -> bool {
+fn is_limited_to_target(input: &GateInput<'_>, matrix: &Matrix) -> bool {
     matrix.around.as_deref() == Some(input.target)
 }
 
 /// Every pair that this moment asks for.
-fn expected<'a>(
+fn expected_paths<'a>(
     input: &GateInput<'_>,
     matrix: &'a Matrix,
     servers: &'a [ApiServer],
     all: &[&'a Node],
-) -> Vec<Pair<'a>> {
+) -> Vec<ExpectedPath<'a>> {
     let mut cells: BTreeMap<(&str, &str), &Cell> = BTreeMap::new();
     for cell in &matrix.cells {
         // If a pair was asked twice, the worse answer stays.
@@ -164,49 +164,49 @@ fn expected<'a>(
     }
     let mut nodes = nodes::others(input, all);
     nodes.extend(all.iter().copied().filter(|node| node.metadata.name == input.target));
-    let mut pairs = Vec::with_capacity(servers.len() * nodes.len());
+    let mut paths = Vec::with_capacity(servers.len() * nodes.len());
     for server in servers {
         for node in &nodes {
             let cell = cells.get(&(server.name.as_str(), node.metadata.name.as_str())).copied();
-            pairs.push(Pair { server, node, cell, excused: None });
+            paths.push(ExpectedPath { server, node, cell, exemption: None });
         }
     }
-    if around_target(input, matrix) {
-        pairs.retain(|pair| pair.touches(input.target));
+    if is_limited_to_target(input, matrix) {
+        paths.retain(|path| path.touches(input.target));
     }
     if input.moment == Moment::Handover {
-        pairs.retain(|pair| !pair.touches(input.target));
+        paths.retain(|path| !path.touches(input.target));
     }
-    pairs
+    paths
 }
 
 /// Notes which red pairs only warn, and why.
-fn excuse(input: &GateInput<'_>, pairs: &mut [Pair<'_>]) {
-    let away: BTreeSet<&str> = pairs
+fn mark_exemptions(input: &GateInput<'_>, paths: &mut [ExpectedPath<'_>]) {
+    let away: BTreeSet<&str> = paths
         .iter()
-        .filter(|pair| nodes::is_away(pair.node))
-        .map(|pair| pair.node.metadata.name.as_str())
+        .filter(|path| nodes::is_down(path.node))
+        .map(|path| path.node.metadata.name.as_str())
         .filter(|name| *name != input.target)
         .collect();
-    let worker = |pair: &Pair<'_>| {
-        let red = !matches!(pair.verdict(), CellVerdict::Green | CellVerdict::ServerDown);
-        red && !pair.node.is_control_plane() && pair.node.metadata.name != input.target
+    let worker = |path: &ExpectedPath<'_>| {
+        let failed = !matches!(path.verdict(), CellVerdict::Green | CellVerdict::ServerDown);
+        failed && !path.node.is_control_plane() && path.node.metadata.name != input.target
     };
     let workers: BTreeSet<&str> =
-        pairs.iter().filter(|pair| worker(pair)).map(|pair| pair.node.metadata.name.as_str()).collect();
+        paths.iter().filter(|path| worker(path)).map(|path| path.node.metadata.name.as_str()).collect();
     let limit = input.settings.limits.max_unavailable;
     let tolerated = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;
     let back = matches!(input.moment, Moment::Verify | Moment::Settle);
-    for pair in pairs.iter_mut().filter(|pair| pair.verdict() != CellVerdict::Green) {
-        let ends = [Some(pair.node.metadata.name.as_str()), pair.server.node.as_deref()];
+    for path in paths.iter_mut().filter(|path| path.verdict() != CellVerdict::Green) {
+        let ends = [Some(path.node.metadata.name.as_str()), path.server.node.as_deref()];
         let other_end = ends.into_iter().flatten().filter(|name| away.contains(name)).min();
-        pair.excused = match other_end {
+        path.exemption = match other_end {
             Some(name) if input.moment == Moment::Verify => Some(format!(
                 "node {name} is not Ready, which does not keep {} cordoned; no other node starts",
                 input.target
             )),
-            _ if tolerated && worker(pair) => Some(format!("fewer than {limit} workers may fail (max_unavailable)")),
-            _ if back && was_failing(input, GateId::KubeletReachability, &pair.evidence()) => {
+            _ if tolerated && worker(path) => Some(format!("fewer than {limit} workers may fail (max_unavailable)")),
+            _ if back && was_failing(input, GateId::KubeletReachability, &path.evidence()) => {
                 Some("it was so before the run".to_owned())
             }
             _ => None,
@@ -215,42 +215,44 @@ fn excuse(input: &GateInput<'_>, pairs: &mut [Pair<'_>]) {
 }
 
 /// Adds one problem for pairs that belong together: it stops the run if one of them is not excused.
-fn add(draft: &mut Draft<'_>, stops: Status, reason: Reason, message: &str, pairs: &[&Pair<'_>]) {
-    let hard: Vec<&&Pair<'_>> = pairs.iter().filter(|pair| pair.excused.is_none()).collect();
-    let (status, message, shown) = match (hard.is_empty(), pairs.iter().find_map(|pair| pair.excused.as_deref())) {
-        (true, Some(excuse)) => (Status::Warn, format!("{message}; {excuse}"), pairs.iter().collect()),
-        _ => (stops, message.to_owned(), hard),
+fn add_problem(draft: &mut Draft<'_>, severity: Status, reason: Reason, message: &str, paths: &[&ExpectedPath<'_>]) {
+    let blocking: Vec<&&ExpectedPath<'_>> = paths.iter().filter(|path| path.exemption.is_none()).collect();
+    let (status, message, shown) = match (blocking.is_empty(), paths.iter().find_map(|path| path.exemption.as_deref()))
+    {
+        (true, Some(exemption)) => (Status::Warn, format!("{message}; {exemption}"), paths.iter().collect()),
+        _ => (severity, message.to_owned(), blocking),
     };
-    let evidence = shown.into_iter().map(|pair| pair.evidence()).collect();
+    let evidence = shown.into_iter().map(|path| path.evidence()).collect();
     draft.add(status, reason, message, None, evidence);
 }
 
 /// What is proven to be broken, in the words of the diagnosis.
-fn broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, pairs: &[Pair<'_>]) {
-    let new = if began_whole(input) { "; no pair was broken when the run began" } else { "" };
-    let seen: Vec<Seen<'_>> = pairs.iter().map(Pair::seen).collect();
-    let ready = pairs.iter().map(|pair| (pair.node.metadata.name.as_str(), nodes::not_ready(pair.node).is_none()));
+fn report_broken(draft: &mut Draft<'_>, input: &GateInput<'_>, matrix: &Matrix, paths: &[ExpectedPath<'_>]) {
+    let new = if started_healthy(input) { "; no pair was broken when the run began" } else { "" };
+    let seen: Vec<ObservedCell<'_>> = paths.iter().map(ExpectedPath::observation).collect();
+    let ready = paths.iter().map(|path| (path.node.metadata.name.as_str(), nodes::not_ready(path.node).is_none()));
     let context = Context { ready: ready.collect(), partial: matrix.around.is_some(), ..Context::default() };
-    let by_name: BTreeMap<(&str, &str), &Pair<'_>> =
-        pairs.iter().map(|pair| ((pair.server.name.as_str(), pair.node.metadata.name.as_str()), pair)).collect();
+    let by_name: BTreeMap<(&str, &str), &ExpectedPath<'_>> =
+        paths.iter().map(|path| ((path.server.name.as_str(), path.node.metadata.name.as_str()), path)).collect();
     for problem in diagnose(&seen, &context).problems.iter().filter(|problem| problem.is_broken()) {
-        let named = |pair: &matrix::diagnosis::Pair| by_name.get(&(pair.server.as_str(), pair.node.as_str())).copied();
-        let members: Vec<&Pair<'_>> = problem.pairs.iter().filter_map(named).collect();
+        let named =
+            |path: &matrix::diagnosis::PathId| by_name.get(&(path.server.as_str(), path.node.as_str())).copied();
+        let members: Vec<&ExpectedPath<'_>> = problem.pairs.iter().filter_map(named).collect();
         let first = members.first();
-        let detail = first.map(|pair| pair.detail()).unwrap_or_default();
+        let detail = first.map(|path| path.detail()).unwrap_or_default();
         let at = match (problem.shape, first) {
-            (Shape::ServerDown, Some(pair)) => format!("{}, ", pair.server.address),
+            (Shape::ServerDown, Some(path)) => format!("{}, ", path.server.address),
             _ => String::new(),
         };
         let message = format!("{} ({at}{detail}){}; {}{new}", problem.what, misrouted(&members), problem.advice);
-        add(draft, Status::Block, problem.reason, &message, &members);
+        add_problem(draft, Status::Block, problem.reason, &message, &members);
     }
 }
 
 /// The text of a certificate that names other addresses is a sign of a half-dead tunnel that ends at the API server's
 /// own kubelet, or of a changed address (k3s#5852); it is no expired certificate.
-fn misrouted(pairs: &[&Pair<'_>]) -> &'static str {
-    let texts = pairs.iter().filter_map(|pair| pair.cell).map(|cell| cell.detail.as_str());
+fn misrouted(paths: &[&ExpectedPath<'_>]) -> &'static str {
+    let texts = paths.iter().filter_map(|path| path.cell).map(|cell| cell.detail.as_str());
     if texts.into_iter().any(|text| text.contains("x509") && text.contains("valid for")) {
         ", where another kubelet than this one answered (half-dead tunnel, or a changed address; no expired certificate)"
     } else {
@@ -258,24 +260,28 @@ fn misrouted(pairs: &[&Pair<'_>]) -> &'static str {
     }
 }
 
-fn not_judged(draft: &mut Draft<'_>, pairs: &[Pair<'_>]) {
-    let open = || pairs.iter().filter(|pair| pair.verdict() == CellVerdict::Unknown);
+fn report_unknown(draft: &mut Draft<'_>, paths: &[ExpectedPath<'_>]) {
+    let open = || paths.iter().filter(|path| path.verdict() == CellVerdict::Unknown);
     // What is excused is told apart, so that one excused pair does not hide in a sentence about others.
-    for excused in [false, true] {
-        let part: Vec<&Pair<'_>> = open().filter(|pair| pair.excused.is_some() == excused).collect();
+    for exempt in [false, true] {
+        let part: Vec<&ExpectedPath<'_>> = open().filter(|path| path.exemption.is_some() == exempt).collect();
         if part.is_empty() {
             continue;
         }
-        let shown = part.iter().take(SHOWN);
+        let shown = part.iter().take(MAX_PATHS_SHOWN);
         let names: Vec<String> = shown
-            .map(|pair| {
-                format!("API server {} to node {} ({})", pair.server.name, pair.node.metadata.name, pair.detail())
+            .map(|path| {
+                format!("API server {} to node {} ({})", path.server.name, path.node.metadata.name, path.detail())
             })
             .collect();
-        let more = if part.len() > SHOWN { format!(" and {} more", part.len() - SHOWN) } else { String::new() };
+        let more = if part.len() > MAX_PATHS_SHOWN {
+            format!(" and {} more", part.len() - MAX_PATHS_SHOWN)
+        } else {
+            String::new()
+        };
         let message =
-            format!("{} of {} paths could not be judged: {}{more}", part.len(), pairs.len(), names.join(", "));
-        add(draft, Status::Unknown, Reason::KubeletPathUnknown, &message, &part);
+            format!("{} of {} paths could not be judged: {}{more}", part.len(), paths.len(), names.join(", "));
+        add_problem(draft, Status::Unknown, Reason::KubeletPathUnknown, &message, &part);
     }
 }
 

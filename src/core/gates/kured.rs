@@ -15,14 +15,14 @@ use super::support::reading::{document, installed, node_exists, required, was_fa
 use super::{Draft, GateInput, GateSpec, Options};
 use crate::api::names::{ANNOTATION_ASKED, ANNOTATION_KURED_IN_PROGRESS};
 use crate::api::{
-    Action, Asked, Evidence, Finding, GateId, Moment, Policy, QuestionSource, Reason, SourceId, Status, Trigger,
+    Action, Evidence, Finding, GateId, LastQuery, Moment, Policy, QueryOrigin, Reason, SourceId, Status, Trigger,
 };
 use crate::facts::{DaemonSet, KuredPod, Maintenance, Observation};
-use crate::kured::hold::{is_of, is_ours, owner_of};
+use crate::kured::hold::{belongs_to_run, is_maint_entry, owner_of};
 use crate::kured::lock::{Entry, Lock, MANUAL};
 use crate::kured::{
-    Advice, Installation, Place, Places, container_of, installations, judge, lock_annotations, places_of, pods_of,
-    strips_the_lock,
+    ConfigIssue, Installation, LockLocation, LockLocations, container_of, find_locks_in, flux_strips_lock,
+    installations, lint_flags, lock_annotations, pods_of,
 };
 
 /// The row of this gate.
@@ -73,22 +73,22 @@ fn check(input: &GateInput<'_>) -> Finding {
         return draft.not_applicable(Reason::Passed, "kured does not act here");
     }
     let maintenances = installed(input, &mut draft, SourceId::Maintenances, &input.facts.maintenances);
-    locks(input, &mut draft, &daemon_sets, maintenances.as_deref().unwrap_or_default());
-    let mut told = String::new();
+    check_locks(input, &mut draft, &daemon_sets, maintenances.as_deref().unwrap_or_default());
+    let mut summary = String::new();
     if let Some(pods) = required(&mut draft, SourceId::KuredPods, &input.facts.kured_pods) {
         for installation in &installations {
-            rollout(&mut draft, installation, &pods);
+            check_rollout(&mut draft, installation, &pods);
         }
-        told = on_target(input, &mut draft, &pods);
+        summary = check_target_pod(input, &mut draft, &pods);
     }
     if input.moment == Moment::Start && input.trigger == Trigger::Unattended && input.run.is_some() {
-        wish(input, &mut draft, maintenances.as_deref());
+        check_reboot_request(input, &mut draft, maintenances.as_deref());
     }
-    draft.finish(told)
+    draft.finish(summary)
 }
 
 /// The kured of the target; says what passes.
-fn on_target(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&KuredPod]) -> String {
+fn check_target_pod(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&KuredPod]) -> String {
     let here = |pod: &&&KuredPod| {
         pod.node_name.as_deref() == Some(input.target) && !pod.is_finished() && container_of(&pod.containers).is_some()
     };
@@ -105,7 +105,7 @@ fn on_target(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&KuredPod]) -
         let evidence = Evidence::new(format!("Node {}", input.target), "pods of kured", names.join(", "), "one");
         draft.block(Reason::KuredTwiceOnNode, message, evidence);
     }
-    let mut told = String::new();
+    let mut summary = String::new();
     for pod in found {
         let object = format!("Pod {}", pod.metadata.full_name());
         if !pod.is_ready() {
@@ -118,30 +118,35 @@ fn on_target(input: &GateInput<'_>, draft: &mut Draft<'_>, pods: &[&KuredPod]) -
             );
         }
         let Some(flags) = pod.flags() else { continue };
-        for advice in judge(&flags, input.target, input.settings, input.now) {
-            add(input, draft, &object, advice);
+        for advice in lint_flags(&flags, input.target, input.settings, input.now) {
+            add_advice(input, draft, &object, advice);
         }
         let version = flags.version.as_ref().map_or_else(|_| "?".to_owned(), ToString::to_string);
-        let period = flags.shown(crate::kured::Flag::Period);
-        told = format!("kured {version} on {} asks maint every {period}, and only then takes its lock", input.target);
+        let period = flags.format_value(crate::kured::Flag::Period);
+        summary =
+            format!("kured {version} on {} asks maint every {period}, and only then takes its lock", input.target);
     }
-    told
+    summary
 }
 
-fn add(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &str, advice: Advice) {
-    let Advice { status, reason, does, flag, value, wanted } = advice;
+fn add_advice(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &str, advice: ConfigIssue) {
+    let ConfigIssue { status, reason, description: does, flag, value, expected: wanted } = advice;
     let field = flag.map_or_else(|| "image".to_owned(), |flag| format!("--{flag}"));
     let evidence = Evidence::new(object, field, value, wanted);
     draft.add(status, reason, format!("kured on {} {does}", input.target), None, vec![evidence]);
 }
 
-fn rollout(draft: &mut Draft<'_>, installation: &Installation<'_>, pods: &[&KuredPod]) {
+fn check_rollout(draft: &mut Draft<'_>, installation: &Installation<'_>, pods: &[&KuredPod]) {
     let daemon_set = installation.daemon_set;
     let object = installation.object();
     if !daemon_set.is_rolled_out() {
         let (updated, desired) = (daemon_set.updated, daemon_set.desired);
         let (generation, observed) = (daemon_set.metadata.generation, daemon_set.observed_generation);
-        let seen = format!("{updated} of {desired} pods updated, generation {} of {}", observed, shown(generation));
+        let seen = format!(
+            "{updated} of {desired} pods updated, generation {} of {}",
+            observed,
+            format_generation(generation)
+        );
         let message = format!("{object} is being rolled out ({seen}): a kured that starts gives its lock back");
         draft.block(Reason::KuredRollingOut, message, Evidence::new(&object, "status", seen, "all pods updated"));
         return;
@@ -156,16 +161,21 @@ fn rollout(draft: &mut Draft<'_>, installation: &Installation<'_>, pods: &[&Kure
     }
 }
 
-fn shown(generation: Option<i64>) -> String {
+fn format_generation(generation: Option<i64>) -> String {
     generation.map_or_else(|| "unknown".to_owned(), |generation| generation.to_string())
 }
 
 /// Format, our own holds, and what would take the annotation away.
-fn locks(input: &GateInput<'_>, draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet], records: &[&Maintenance]) {
-    let places = match places_of(daemon_sets) {
-        Places::Found(places) => places,
-        Places::NotInstalled => return,
-        Places::Unreadable(why) => {
+fn check_locks(
+    input: &GateInput<'_>,
+    draft: &mut Draft<'_>,
+    daemon_sets: &[&DaemonSet],
+    maintenances: &[&Maintenance],
+) {
+    let places = match find_locks_in(daemon_sets) {
+        LockLocations::Found(places) => places,
+        LockLocations::NotInstalled => return,
+        LockLocations::Unreadable(why) => {
             let evidence = Evidence::new("kured's DaemonSets", "its lock", &why, "one place and one format");
             let message = format!("where kured's lock is, and of which format, is not known: {why}");
             return draft.unknown(Reason::KuredSettingUnreadable, message, evidence);
@@ -173,7 +183,7 @@ fn locks(input: &GateInput<'_>, draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet
     };
     for place in &places {
         let (object, field) = (place.object(), format!("metadata.annotations[{}]", place.key));
-        if !place.format_fits() {
+        if !place.format_matches() {
             let seen = place.text.clone().unwrap_or_default();
             let message = format!(
                 "kured's lock on {object} has not the format of --concurrency {}: kured {}",
@@ -185,29 +195,30 @@ fn locks(input: &GateInput<'_>, draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet
         }
         for entry in entries(place.text.as_deref()) {
             if let Some(uid) = owner_of(&entry).filter(|uid| !is_own(input, uid)) {
-                let message = of_another_record(&object, &entry, uid, records);
+                let message = describe_other_maintenance(&object, &entry, uid, maintenances);
                 let evidence = Evidence::new(&object, &field, &entry.node_id, "free, or this run's own");
                 draft.add(Status::Block, Reason::KuredLockHeldByMaint, message, entry.created, vec![evidence]);
             }
         }
-        full_of_ghosts(input, draft, place, &field);
-        stripped(draft, daemon_sets, place);
+        check_stale_holders(input, draft, place, &field);
+        check_flux_removal(draft, daemon_sets, place);
     }
 }
 
 /// Whoever no longer exists never gives his slot back, so that kured would never take the lock: the node would be
 /// drained for nothing. Holders that exist are gate `exclusive`'s.
-fn full_of_ghosts(input: &GateInput<'_>, draft: &mut Draft<'_>, place: &Place, field: &str) {
-    if !matches!(input.facts.nodes, Observation::Known { .. }) || !place.format_fits() {
+fn check_stale_holders(input: &GateInput<'_>, draft: &mut Draft<'_>, place: &LockLocation, field: &str) {
+    if !matches!(input.facts.nodes, Observation::Known { .. }) || !place.format_matches() {
         return;
     }
     let taken: Vec<Entry> = entries(place.text.as_deref())
         .into_iter()
-        .filter(|entry| entry.node_id != input.target && !entry.expired(input.now))
-        .filter(|entry| !input.run.is_some_and(|run| is_of(entry, input.target, &run.maintenance_uid)))
+        .filter(|entry| entry.node_id != input.target && !entry.is_expired(input.now))
+        .filter(|entry| !input.run.is_some_and(|run| belongs_to_run(entry, input.target, &run.maintenance_uid)))
         .collect();
-    let ghost = |entry: &&Entry| !is_ours(entry) && entry.node_id != MANUAL && !node_exists(input, &entry.node_id);
-    let Some(entry) = taken.iter().find(ghost).filter(|_| taken.len() >= place.concurrency.max(1)) else { return };
+    let is_stale =
+        |entry: &&Entry| !is_maint_entry(entry) && entry.node_id != MANUAL && !node_exists(input, &entry.node_id);
+    let Some(entry) = taken.iter().find(is_stale).filter(|_| taken.len() >= place.concurrency.max(1)) else { return };
     let (object, holder) = (place.object(), &entry.node_id);
     let message = format!(
         "kured's lock on {object} names {holder}, which is no node, and has no free slot: kured on {} would never take \
@@ -218,10 +229,10 @@ fn full_of_ghosts(input: &GateInput<'_>, draft: &mut Draft<'_>, place: &Place, f
     draft.add(Status::Block, Reason::KuredLockHeld, message, entry.created, vec![evidence]);
 }
 
-fn stripped(draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet], place: &Place) {
+fn check_flux_removal(draft: &mut Draft<'_>, daemon_sets: &[&DaemonSet], place: &LockLocation) {
     let of = |one: &&&DaemonSet| one.metadata.namespace == place.namespace && one.metadata.name == place.name;
     let Some(daemon_set) = daemon_sets.iter().find(of) else { return };
-    if let Some((label, manager)) = strips_the_lock(daemon_set, &place.key) {
+    if let Some((label, manager)) = flux_strips_lock(daemon_set, &place.key) {
         let object = place.object();
         let message = format!(
             "Flux will take kured's lock off {object} at its next reconciliation: `{manager}` set it, and the object is Flux's \
@@ -242,8 +253,13 @@ fn is_own(input: &GateInput<'_>, uid: &str) -> bool {
 }
 
 /// What an entry of another record means.
-pub(super) fn of_another_record(object: &str, entry: &Entry, uid: &str, records: &[&Maintenance]) -> String {
-    match records.iter().find(|record| record.metadata.uid == uid) {
+pub(super) fn describe_other_maintenance(
+    object: &str,
+    entry: &Entry,
+    uid: &str,
+    maintenances: &[&Maintenance],
+) -> String {
+    match maintenances.iter().find(|record| record.metadata.uid == uid) {
         Some(record) => format!(
             "the run {} of node {} ({}) holds kured's lock on {object}, until it is over and kured on {} has asked again",
             record.metadata.name, record.node_name, record.phase, record.node_name
@@ -256,21 +272,21 @@ pub(super) fn of_another_record(object: &str, entry: &Entry, uid: &str, records:
 }
 
 /// kured's own word, as far as the cluster shows it: its question, or its annotation on the node.
-fn wish<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, records: Option<&[&Maintenance]>) {
+fn check_reboot_request<'a>(input: &'a GateInput<'a>, draft: &mut Draft<'a>, maintenances: Option<&[&Maintenance]>) {
     let Some(nodes) = required(draft, SourceId::Nodes, &input.facts.nodes) else { return };
     let node = nodes.iter().find(|node| node.metadata.name == input.target);
     if node.is_some_and(|node| node.metadata.annotations.contains_key(ANNOTATION_KURED_IN_PROGRESS)) {
         return;
     }
-    let record = records.unwrap_or_default().iter().find(|record| is_own(input, &record.metadata.uid));
-    let asked = record.and_then(|record| {
+    let record = maintenances.unwrap_or_default().iter().find(|record| is_own(input, &record.metadata.uid));
+    let query = record.and_then(|record| {
         let text = record.metadata.annotations.get(ANNOTATION_ASKED)?;
         let object = format!("Maintenance {}", record.metadata.name);
-        document::<Asked>(draft, &object, &format!("metadata.annotations[{ANNOTATION_ASKED}]"), text)
+        document::<LastQuery>(draft, &object, &format!("metadata.annotations[{ANNOTATION_ASKED}]"), text)
     });
-    let seen = match asked {
-        Some(asked) if asked.source == QuestionSource::Kured => return,
-        Some(asked) => format!("a question at {} that did not come from kured's pod or node", asked.at),
+    let seen = match query {
+        Some(query) if query.source == QueryOrigin::Kured => return,
+        Some(query) => format!("a question at {} that did not come from kured's pod or node", query.at),
         None => "no question of kured".to_owned(),
     };
     let message = format!(
@@ -309,20 +325,20 @@ fn settle<'a>(input: &'a GateInput<'a>, mut draft: Draft<'a>, daemon_sets: &[&'a
             }
         };
         for entry in &lock.entries {
-            left(input, &mut draft, &object, &field, entry);
+            check_leftover_entry(input, &mut draft, &object, &field, entry);
         }
     }
     draft.finish(format!("kured's lock no longer names {}, and no run of ours but this one holds it", input.target))
 }
 
-fn left(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &str, field: &str, entry: &Entry) {
+fn check_leftover_entry(input: &GateInput<'_>, draft: &mut Draft<'_>, object: &str, field: &str, entry: &Entry) {
     let evidence = Evidence::new(object, field, &entry.node_id, "free, or this run's own");
     let (reason, message) = match owner_of(entry) {
         Some(uid) if is_own(input, uid) => return,
-        Some(uid) => (Reason::KuredLockHeldByMaint, of_another_record(object, entry, uid, &[])),
+        Some(uid) => (Reason::KuredLockHeldByMaint, describe_other_maintenance(object, entry, uid, &[])),
         None if entry.node_id == input.target => {
             let expired =
-                if entry.expired(input.now) { "; it has expired, and kured will not give it back" } else { "" };
+                if entry.is_expired(input.now) { "; it has expired, and kured will not give it back" } else { "" };
             (
                 Reason::KuredLockNotReleased,
                 format!("kured on {} has not given its lock on {object} back{expired}", input.target),

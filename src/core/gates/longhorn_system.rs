@@ -38,10 +38,10 @@ mod system;
 #[cfg(test)]
 mod tests;
 
-use super::support::each::{Concerns, Spread};
+use super::support::batch::{AffectedIndex, Affects};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status, Strategy};
-use system::{Part, Problem, System};
+use system::{Problem, Selection, System};
 
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -85,7 +85,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let members = match draft.read(SourceId::LonghornNodes, &input.facts.longhorn_nodes) {
         Read::Known(members) => members,
         Read::Unreadable => return draft.finish(""),
-        Read::NotAsked => return draft.not_applicable(Reason::NotAsked, "this input holds no nodes of Longhorn"),
+        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "this input holds no nodes of Longhorn"),
         Read::Absent if input.facts.longhorn_volumes.known().is_some() => {
             let evidence = Evidence::new("longhorn-nodes", "read", "absent", "as there are volumes: a list");
             draft.unknown(Reason::ObservationFailed, "Longhorn has volumes, but no kind Node", evidence);
@@ -96,68 +96,72 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     };
     let count = members.len();
-    let problems = System::read(&mut draft, input, members).map(|system| judge(&system, &system.whole()));
-    conclude(draft, input, problems.unwrap_or_default(), count)
+    let problems = System::read(&mut draft, input, members).map(|system| find_problems(&system, &system.select_all()));
+    build_finding(draft, input, problems.unwrap_or_default(), count)
 }
 
 /// The answers for many nodes at the start; none where the nodes are not known. What is fine for nobody in particular
 /// can only stop the nodes that it is on.
-fn check_each<'a>(nobody: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
-    let mut draft = Draft::new(GateId::LonghornSystem, nobody);
-    let Read::Known(members) = draft.read(SourceId::LonghornNodes, &nobody.facts.longhorn_nodes) else { return None };
+fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
+    let mut draft = Draft::new(GateId::LonghornSystem, no_target);
+    let Read::Known(members) = draft.read(SourceId::LonghornNodes, &no_target.facts.longhorn_nodes) else {
+        return None;
+    };
     let count = members.len();
-    let mut system = System::read(&mut draft, nobody, members)?;
-    let (whole, none) = (system.whole(), Part::default);
-    let wrong = |part: Part<'a>| !judge(&system, &part).is_empty();
-    let nodes = Spread::new(whole.nodes, |node| Concerns::of(wrong(Part { nodes: vec![node], ..none() }), [node]));
-    let managers = Spread::new(whole.managers, |one| {
-        Concerns::of(wrong(Part { managers: vec![one], ..none() }), [one.node.as_str()])
+    let mut system = System::read(&mut draft, no_target, members)?;
+    let (everything, none) = (system.select_all(), Selection::default);
+    let has_problem = |selection: Selection<'a>| !find_problems(&system, &selection).is_empty();
+    let nodes = AffectedIndex::new(everything.nodes, |node| {
+        Affects::of(has_problem(Selection { nodes: vec![node], ..none() }), [node])
     });
-    let volumes = Spread::new(whole.volumes, |one| {
+    let managers = AffectedIndex::new(everything.managers, |one| {
+        Affects::of(has_problem(Selection { managers: vec![one], ..none() }), [one.node.as_str()])
+    });
+    let volumes = AffectedIndex::new(everything.volumes, |one| {
         let nodes = system.replicas_of(one).iter().map(|replica| replica.node.as_str());
-        Concerns::of(wrong(Part { volumes: vec![one], ..none() }), nodes.chain([one.current_node.as_str()]))
+        Affects::of(has_problem(Selection { volumes: vec![one], ..none() }), nodes.chain([one.current_node.as_str()]))
     });
-    let attachments = Spread::new(whole.attachments, |one| {
-        Concerns::Nodes(one.tickets.iter().map(|ticket| ticket.node.as_str()).collect())
+    let attachments = AffectedIndex::new(everything.attachments, |one| {
+        Affects::Nodes(one.tickets.iter().map(|ticket| ticket.node.as_str()).collect())
     });
-    let answer = |input: &'a GateInput<'a>| {
+    let finding_for = |input: &'a GateInput<'a>| {
         system.input = input;
         let node = input.target;
-        let part = Part {
+        let selection = Selection {
             nodes: nodes.of(node),
             managers: managers.of(node),
             volumes: volumes.of(node),
             attachments: attachments.of(node),
         };
-        conclude(draft.clone(), input, judge(&system, &part), count)
+        build_finding(draft.clone(), input, find_problems(&system, &selection), count)
     };
-    Some(inputs.iter().map(answer).collect())
+    Some(inputs.iter().map(finding_for).collect())
 }
 
-fn conclude(mut draft: Draft<'_>, input: &GateInput<'_>, mut problems: Vec<Problem>, count: usize) -> Finding {
+fn build_finding(mut draft: Draft<'_>, input: &GateInput<'_>, mut problems: Vec<Problem>, count: usize) -> Finding {
     problems.sort_by_key(|problem| REASONS.iter().position(|reason| *reason == problem.reason));
     for problem in problems {
-        add(&mut draft, input, problem);
+        add_problem(&mut draft, input, problem);
     }
     draft.finish(pass(input, count))
 }
 
-fn judge(system: &System<'_>, part: &Part<'_>) -> Vec<Problem> {
+fn find_problems(system: &System<'_>, selection: &Selection<'_>) -> Vec<Problem> {
     let mut problems = Vec::new();
-    members::judge(system, part, &mut problems);
+    members::check(system, selection, &mut problems);
     let moment = system.input.moment;
     if moment != Moment::Verify {
-        managers::judge(system, part, &mut problems);
-        shares::judge(system, part, &mut problems);
+        managers::check(system, selection, &mut problems);
+        shares::check(system, selection, &mut problems);
     }
     if moment == Moment::Start {
-        drain::judge(system, part, &mut problems);
+        drain::check(system, selection, &mut problems);
     }
     problems
 }
 
 /// At verify and settle what was so at the start holds nobody.
-fn add(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
+fn add_problem(draft: &mut Draft<'_>, input: &GateInput<'_>, problem: Problem) {
     let back = matches!(input.moment, Moment::Verify | Moment::Settle);
     let seen = problem.evidence.first();
     let known =

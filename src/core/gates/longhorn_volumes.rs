@@ -43,13 +43,13 @@ mod volume;
 
 use jiff::Timestamp;
 
-use super::support::each::{Concerns, Spread};
+use super::support::batch::{AffectedIndex, Affects};
 use super::support::longhorn_settings::LonghornSettings;
-use super::support::storage::{List, NodeIndex, known_at_start, required};
+use super::support::storage::{List, NodeIndex, is_in_baseline, required};
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
 use crate::facts::longhorn::Volume;
-use view::{Cluster, Problem, View};
+use view::{LonghornIndex, Problem, VolumeState};
 
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -92,7 +92,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let volumes = match draft.read(SourceId::LonghornVolumes, &facts.longhorn_volumes) {
         Read::Known(volumes) => volumes,
         Read::Unreadable => return draft.finish(""),
-        Read::NotAsked => return draft.not_applicable(Reason::NotAsked, "this input holds no Longhorn volumes"),
+        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "this input holds no Longhorn volumes"),
         Read::Absent if facts.longhorn_replicas.good().next().is_some() => {
             let evidence = Evidence::new("longhorn-volumes", "read", "absent", "as there are replicas: a list");
             draft.unknown(Reason::ObservationFailed, "there are Longhorn replicas, but no kind Volume", evidence);
@@ -103,39 +103,39 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
     };
     let cluster = read(&mut draft, input);
-    conclude(draft, input, judge(&cluster, &volumes), &pass(&volumes))
+    build_finding(draft, input, find_problems(&cluster, &volumes), &pass_message(&volumes))
 }
 
 /// The answers for many nodes at the start; none where there is no list of volumes. A volume that is fine for nobody in
 /// particular can only stop the nodes that it is on.
-fn check_each<'a>(nobody: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
-    let mut draft = Draft::new(GateId::LonghornVolumes, nobody);
-    let Read::Known(volumes) = draft.read(SourceId::LonghornVolumes, &nobody.facts.longhorn_volumes) else {
+fn check_each<'a>(no_target: &'a GateInput<'a>, inputs: &'a [GateInput<'a>]) -> Option<Vec<Finding>> {
+    let mut draft = Draft::new(GateId::LonghornVolumes, no_target);
+    let Read::Known(volumes) = draft.read(SourceId::LonghornVolumes, &no_target.facts.longhorn_volumes) else {
         return None;
     };
-    let (mut cluster, pass) = (read(&mut draft, nobody), pass(&volumes));
-    let volumes = Spread::new(volumes, |volume| {
-        let copies = View::new(&cluster, volume).copies().unwrap_or_default();
-        let nodes = copies.iter().map(|copy| copy.replica.node.as_str()).chain([volume.current_node.as_str()]);
-        Concerns::of(!judge(&cluster, &[volume]).is_empty(), nodes)
+    let (mut cluster, pass) = (read(&mut draft, no_target), pass_message(&volumes));
+    let volumes = AffectedIndex::new(volumes, |volume| {
+        let replicas = VolumeState::new(&cluster, volume).replica_states().unwrap_or_default();
+        let nodes = replicas.iter().map(|state| state.object.node.as_str()).chain([volume.current_node.as_str()]);
+        Affects::of(!find_problems(&cluster, &[volume]).is_empty(), nodes)
     });
-    let answer = |input: &'a GateInput<'a>| {
+    let finding_for = |input: &'a GateInput<'a>| {
         cluster.input = input;
-        conclude(draft.clone(), input, judge(&cluster, &volumes.of(input.target)), &pass)
+        build_finding(draft.clone(), input, find_problems(&cluster, &volumes.of(input.target)), &pass)
     };
-    Some(inputs.iter().map(answer).collect())
+    Some(inputs.iter().map(finding_for).collect())
 }
 
-fn conclude(mut draft: Draft<'_>, input: &GateInput<'_>, mut problems: Vec<Problem>, pass: &str) -> Finding {
+fn build_finding(mut draft: Draft<'_>, input: &GateInput<'_>, mut problems: Vec<Problem>, pass: &str) -> Finding {
     problems.sort_by_key(|problem| REASONS.iter().position(|reason| *reason == problem.reason));
     for problem in problems {
-        let known = problem.evidence.first().is_some_and(|first| known_at_start(input, GateId::LonghornVolumes, first));
+        let known = problem.evidence.first().is_some_and(|first| is_in_baseline(input, GateId::LonghornVolumes, first));
         let (status, message) = match problem.status {
             Status::Block if known => (Status::Warn, format!("{} (as at the start)", problem.message)),
             status => (status, problem.message),
         };
         draft.add(status, problem.reason, message, problem.since, problem.evidence);
-        draft.outlook(problem.outlook);
+        draft.set_remediation(problem.outlook);
     }
     draft.finish(pass)
 }
@@ -152,33 +152,33 @@ pub(crate) fn replenishment_ends<'a>(input: &'a GateInput<'a>) -> Option<Timesta
     let waiting = volumes.iter().filter(|volume| {
         volume.metadata.deletion_timestamp.is_none() && volume.state == "attached" && volume.robustness == "degraded"
     });
-    let ends = waiting.filter_map(|volume| attached::replenishment_end(&View::new(&cluster, volume)));
+    let ends = waiting.filter_map(|volume| attached::replenishment_end(&VolumeState::new(&cluster, volume)));
     ends.filter(|end| *end > input.now).max()
 }
 
 /// All that is known of Longhorn.
-fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Cluster<'a> {
+fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> LonghornIndex<'a> {
     let facts = input.facts;
     let because = "Longhorn is installed";
     let settings = LonghornSettings::read(draft, input);
     let nodes = NodeIndex::read(draft, input);
     let replicas = required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because);
     let engines = required(draft, SourceId::LonghornEngines, &facts.longhorn_engines, because);
-    Cluster::new(input, nodes, settings, replicas, engines)
+    LonghornIndex::new(input, nodes, settings, replicas, engines)
 }
 
 /// What is wrong with the volumes.
-fn judge<'a>(cluster: &Cluster<'a>, volumes: &[&'a Volume]) -> Vec<Problem> {
+fn find_problems<'a>(cluster: &LonghornIndex<'a>, volumes: &[&'a Volume]) -> Vec<Problem> {
     let mut problems = Vec::new();
     for volume in volumes {
         if volume.metadata.deletion_timestamp.is_none() {
-            volume::judge(&View::new(cluster, volume), &mut problems);
+            volume::evaluate(&VolumeState::new(cluster, volume), &mut problems);
         }
     }
     problems
 }
 
-fn pass(volumes: &[&Volume]) -> String {
+fn pass_message(volumes: &[&Volume]) -> String {
     let attached = volumes.iter().filter(|volume| volume.state == "attached").count();
     match volumes.len() {
         0 => "Longhorn has no volumes".to_owned(),

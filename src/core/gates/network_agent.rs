@@ -42,7 +42,7 @@ use super::{Batch, Draft, GateInput, GateSpec, Options};
 use crate::api::{Finding, GateId, Moment, Policy, Reason, SourceId};
 use crate::facts::{DaemonSet, Node};
 use crate::network::{Plugin, plugin_of};
-use agents::Judge;
+use agents::AgentChecker;
 
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -60,7 +60,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "agents of the network plug-in (Cilium, Calico, flannel ...) Ready where they must be",
     check,
-    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
 
 fn check(input: &GateInput<'_>) -> Finding {
@@ -77,20 +77,20 @@ fn check(input: &GateInput<'_>) -> Finding {
     let pods = required(&mut draft, SourceId::NetworkAgentPods, &input.facts.network_agent_pods);
     let nodes: Option<Vec<&Node>> = required(&mut draft, SourceId::Nodes, &input.facts.nodes);
     if let (Some(pods), Some(nodes)) = (pods, nodes) {
-        let judge = Judge::new(input, &nodes, &pods);
+        let checker = AgentChecker::new(input, &nodes, &pods);
         let mut problems = Vec::new();
         for (plugin, daemon_set) in &agents {
-            problems.extend(judge.agent(&mut draft, *plugin, daemon_set));
+            problems.extend(checker.check_daemon_set(&mut draft, *plugin, daemon_set));
         }
-        problems.extend(judge.taints());
+        problems.extend(checker.taints());
         if input.settings.network_agent.pod_cidrs_must_agree && input.moment != Moment::Verify {
             let because = "[network_agent] pod_cidrs_must_agree is set";
             let listed = storage::required(&mut draft, SourceId::CiliumNodes, &input.facts.cilium_nodes, because);
             if let Some(listed) = listed {
-                problems.extend(judge.pod_cidrs(&listed.items));
+                problems.extend(checker.pod_cidrs(&listed.items));
             }
         }
-        judge.add(&mut draft, problems);
+        checker.report(&mut draft, problems);
     }
     let mut names: Vec<&str> = agents.iter().map(|(plugin, _)| plugin.name).collect();
     names.dedup();
@@ -104,25 +104,25 @@ fn check(input: &GateInput<'_>) -> Finding {
 
 /// The nodes that may get another answer than the rest at the start: those that are not judged as others, that
 /// something is wrong on, or whose address an agent is given.
-fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let facts = input.facts;
     let all: Vec<&Node> = facts.nodes.good().collect();
     let pods: Vec<_> = facts.network_agent_pods.good().collect();
-    let judge = Judge::new(input, &all, &pods);
-    let mut problems = judge.taints();
+    let checker = AgentChecker::new(input, &all, &pods);
+    let mut problems = checker.taints();
     let mut values = BTreeSet::new();
     for (plugin, daemon_set) in facts.daemon_sets.good().filter_map(|one| Some((plugin_of(one)?, one))) {
-        problems.extend(judge.agent(&mut Draft::new(GateId::NetworkAgent, input), plugin, daemon_set));
+        problems.extend(checker.check_daemon_set(&mut Draft::new(GateId::NetworkAgent, input), plugin, daemon_set));
         values.extend(daemon_set.containers.iter().flat_map(|one| &one.env).filter_map(|(_, value)| value.as_ref()));
     }
     if input.settings.network_agent.pod_cidrs_must_agree {
-        problems.extend(judge.pod_cidrs(&facts.cilium_nodes.good().collect::<Vec<_>>()));
+        problems.extend(checker.pod_cidrs(&facts.cilium_nodes.good().collect::<Vec<_>>()));
     }
-    let wrong: BTreeSet<&str> = problems.iter().map(|problem| problem.node).collect();
-    let stands_out = |node: &&Node| {
-        wrong.contains(node.metadata.name.as_str())
+    let failing: BTreeSet<&str> = problems.iter().map(|problem| problem.node).collect();
+    let is_outlier = |node: &&Node| {
+        failing.contains(node.metadata.name.as_str())
             || nodes::not_ready(node).is_some()
             || node.internal_ips.iter().any(|ip| values.contains(ip))
     };
-    facts.nodes.good().filter(stands_out).map(|node| node.metadata.name.as_str()).collect()
+    facts.nodes.good().filter(is_outlier).map(|node| node.metadata.name.as_str()).collect()
 }

@@ -29,7 +29,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "other nodes Ready with a fresh Lease, no pressure, network up",
     check,
-    options: Options { batch: Batch::UniformExcept(unwell), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(unhealthy_nodes), ..Options::DEFAULT },
 };
 
 const PRESSURES: [&str; 3] = ["MemoryPressure", "DiskPressure", "PIDPressure"];
@@ -51,12 +51,12 @@ fn check(input: &GateInput<'_>) -> Finding {
     let Some(all) = all else { return draft.finish("") };
     let leases = leases.map(by_node);
 
-    let mut judged = nodes::others(input, &all);
+    let mut checked = nodes::others(input, &all);
     if input.moment == Moment::Settle {
-        judged.extend(all.iter().copied().filter(|node| node.metadata.name == input.target));
+        checked.extend(all.iter().copied().filter(|node| node.metadata.name == input.target));
     }
-    let count = judged.len();
-    let failing: Vec<(&Node, Vec<Problem>)> = judged
+    let count = checked.len();
+    let failing: Vec<(&Node, Vec<Problem>)> = checked
         .into_iter()
         .map(|node| (node, problems(input, node, leases.as_ref())))
         .filter(|(_, problems)| !problems.is_empty())
@@ -80,11 +80,11 @@ fn by_node(leases: Vec<&Lease>) -> BTreeMap<&str, &Lease> {
 }
 
 /// The nodes that something is wrong with.
-fn unwell<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn unhealthy_nodes<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let leases =
         required(&mut Draft::new(GateId::NodesReady, input), SourceId::Leases, &input.facts.leases).map(by_node);
-    let unwell = input.facts.nodes.good().filter(|node| !problems(input, node, leases.as_ref()).is_empty());
-    unwell.map(|node| node.metadata.name.as_str()).collect()
+    let unhealthy = input.facts.nodes.good().filter(|node| !problems(input, node, leases.as_ref()).is_empty());
+    unhealthy.map(|node| node.metadata.name.as_str()).collect()
 }
 
 fn add(input: &GateInput<'_>, draft: &mut Draft<'_>, problem: Problem, tolerated: bool) {
@@ -125,7 +125,7 @@ fn lease(input: &GateInput<'_>, lease: Option<&&Lease>, name: &str) -> Option<Pr
     let limit = input.settings.limits.node_lease_max_age_seconds;
     let renewed = lease.and_then(|lease| lease.renew_time);
     let age = renewed.map(|renewed| input.now.duration_since(renewed).as_secs());
-    let (status, seen, message) = match age {
+    let (status, observed, message) = match age {
         Some(age) if age.abs() <= limit => return None,
         Some(age) if age < 0 => (
             Status::Unknown,
@@ -133,13 +133,13 @@ fn lease(input: &GateInput<'_>, lease: Option<&&Lease>, name: &str) -> Option<Pr
             format!("the Lease of node {name} is renewed {} s in the future: its clock or ours is wrong", -age),
         ),
         _ => {
-            let seen = age.map_or_else(|| "never".to_owned(), |age| format!("{age} s ago"));
-            let message = format!("the Lease of node {name} was renewed {seen}, wanted within {limit} s");
-            (Status::Block, seen, message)
+            let observed = age.map_or_else(|| "never".to_owned(), |age| format!("{age} s ago"));
+            let message = format!("the Lease of node {name} was renewed {observed}, wanted within {limit} s");
+            (Status::Block, observed, message)
         }
     };
     let object = format!("Lease {}/{name}", Lease::NODE_NAMESPACE);
-    let evidence = Evidence::new(object, "spec.renewTime", seen, format!("<= {limit} s ago"));
+    let evidence = Evidence::new(object, "spec.renewTime", observed, format!("<= {limit} s ago"));
     Some(Problem { status, reason: Reason::NodeLeaseStale, message, since: None, evidence })
 }
 

@@ -25,7 +25,7 @@ pub(super) mod tests;
 
 use std::collections::BTreeSet;
 
-use super::support::listing::{Listing, built_in};
+use super::support::listing::{Listing, read_built_in};
 use super::support::nodes;
 use super::support::reading::{mirror_pods, was_failing};
 use super::{Batch, Draft, GateInput, GateSpec, Options};
@@ -44,7 +44,7 @@ pub(super) const GATE: GateSpec = GateSpec {
     check,
     options: Options {
         unused_at: |moment| if moment == Moment::Verify { &[SourceId::StaticPods] } else { &[SourceId::TargetPods] },
-        batch: Batch::UniformExcept(standing_out),
+        batch: Batch::UniformExcept(outliers),
         ..Options::DEFAULT
     },
 };
@@ -53,7 +53,7 @@ const COMPONENTS: [&str; 3] = ["kube-apiserver", "kube-controller-manager", "kub
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::StaticPods, input);
-    let nodes = built_in(&mut draft, SourceId::Nodes, &input.facts.nodes);
+    let nodes = read_built_in(&mut draft, SourceId::Nodes, &input.facts.nodes);
     let (Some(nodes), Some(mut pods)) = (nodes, read(&mut draft, input)) else { return draft.finish("") };
     let (skipped, checked): (Vec<&Node>, Vec<&Node>) = nodes.items.iter().partition(|node| is_skipped(input, node));
     if pods.complete {
@@ -62,7 +62,7 @@ fn check(input: &GateInput<'_>) -> Finding {
     let skipped: BTreeSet<&str> = skipped.iter().map(|node| node.metadata.name.as_str()).collect();
     pods.items.retain(|pod| !skipped.contains(node_of(pod)) && !is_completed(pod));
     for pod in pods.items.iter().filter(|pod| !pod.is_ready()) {
-        let problem = format!("is not Ready: {}", pod.why_not_ready());
+        let problem = format!("is not Ready: {}", pod.not_ready_reason());
         report(&mut draft, input, node_of(pod), &pod.metadata.full_name(), &problem);
     }
     match pods.items.len() {
@@ -76,7 +76,7 @@ fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'
     if input.moment != Moment::Verify {
         return mirror_pods(draft, SourceId::StaticPods, &input.facts.static_pods);
     }
-    let mut pods = built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?;
+    let mut pods = read_built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?;
     pods.items.retain(|pod| pod.mirror && node_of(pod) == input.target);
     Some(pods)
 }
@@ -92,7 +92,7 @@ fn is_completed(pod: &Pod) -> bool {
 fn is_skipped(input: &GateInput<'_>, node: &Node) -> bool {
     let is_under_maintenance = node.unschedulable && node.metadata.annotations.contains_key(ANNOTATION_OWNER);
     node.metadata.name != input.target
-        && (is_under_maintenance || nodes::is_away(node) || nodes::is_ignored(input.settings, node))
+        && (is_under_maintenance || nodes::is_down(node) || nodes::is_ignored(input.settings, node))
 }
 
 fn report_missing(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: &[&Node], pods: &[&Pod]) {
@@ -117,20 +117,20 @@ fn report_missing(draft: &mut Draft<'_>, input: &GateInput<'_>, nodes: &[&Node],
 fn report(draft: &mut Draft<'_>, input: &GateInput<'_>, node: &str, pod: &str, problem: &str) {
     let message = format!("static pod {pod} {problem}");
     let evidence = Evidence::new(format!("Pod {pod}"), "status.conditions[Ready]", "not True", "True");
-    let excuse = match input.moment {
+    let exemption = match input.moment {
         Moment::Verify | Moment::Settle => {
             was_failing(input, GateId::StaticPods, &evidence).then_some("it was failing before the run")
         }
         _ => (node == input.target).then_some("it runs on the node to be maintained"),
     };
-    match excuse {
-        Some(excuse) => draft.warn(Reason::StaticPodNotReady, format!("{message}; {excuse}"), evidence),
+    match exemption {
+        Some(exemption) => draft.warn(Reason::StaticPodNotReady, format!("{message}; {exemption}"), evidence),
         None => draft.block(Reason::StaticPodNotReady, message, evidence),
     }
 }
 
 /// The workers whose finding may differ from that of the others.
-fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let failing = input.facts.static_pods.good().filter_map(|pod| pod.0.as_deref()).filter(|pod| !pod.is_ready());
     let skipped = input.facts.nodes.good().filter(|node| is_skipped(input, node));
     failing.map(node_of).chain(skipped.map(|node| node.metadata.name.as_str())).collect()

@@ -1,10 +1,10 @@
 //! Helpers that several gates share. No module here is a gate.
 
+pub(super) mod batch;
 pub(crate) mod clocks;
 pub(super) mod dns;
 pub(super) mod draft;
 pub(super) mod drain;
-pub(super) mod each;
 pub(super) mod flight;
 pub mod follow_up;
 pub(super) mod listing;

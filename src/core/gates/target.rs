@@ -49,23 +49,23 @@ fn check(input: &GateInput<'_>) -> Finding {
     };
     match input.moment {
         Moment::Start => {
-            ready(&mut draft, node);
-            cordon_at_start(input, &mut draft, node);
+            check_ready(&mut draft, node);
+            check_cordon_at_start(input, &mut draft, node);
             draft.finish(format!("node {name} is Ready, and nobody else has cordoned it"))
         }
         Moment::Cordoned | Moment::Handover => {
-            cordon_is_ours(input, &mut draft, node);
+            check_cordon_owned(input, &mut draft, node);
             draft.finish(format!("node {name} is still cordoned for this run"))
         }
         Moment::Verify | Moment::Settle => {
-            ready(&mut draft, node);
+            check_ready(&mut draft, node);
             let leases = required(&mut draft, SourceId::Leases, &input.facts.leases);
             if let Some(leases) = leases {
-                lease(input, &mut draft, &leases);
+                check_lease(input, &mut draft, &leases);
             }
             let boot = if input.scope.reboots { ", with a new boot ID" } else { "" };
-            rebooted(input, &mut draft, node);
-            addresses(input, &mut draft, node);
+            check_rebooted(input, &mut draft, node);
+            check_addresses(input, &mut draft, node);
             draft.finish(format!("node {name} is Ready and its kubelet reports{boot}"))
         }
     }
@@ -84,7 +84,7 @@ fn not_found(draft: &mut Draft<'_>, name: &str, all: &[&Node]) {
     );
 }
 
-fn ready(draft: &mut Draft<'_>, node: &Node) {
+fn check_ready(draft: &mut Draft<'_>, node: &Node) {
     if let Some((message, since, evidence)) = nodes::not_ready(node) {
         let since_text = since.map_or_else(String::new, |since| format!(", since {since}"));
         draft.add(Status::Block, Reason::TargetNotReady, format!("{message}{since_text}"), since, vec![evidence]);
@@ -101,7 +101,7 @@ fn owner_field() -> String {
     format!("metadata.annotations[{ANNOTATION_OWNER}]")
 }
 
-fn set_by_us(node: &Node) -> bool {
+fn is_cordoned_by_maint(node: &Node) -> bool {
     node.unschedulable && node.unschedulable_manager.as_deref() == Some(FIELD_MANAGER)
 }
 
@@ -109,7 +109,7 @@ fn manager(node: &Node) -> String {
     node.unschedulable_manager.as_ref().map_or_else(|| "nobody that managedFields name".to_owned(), Clone::clone)
 }
 
-fn cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
+fn check_cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     let owner = owner(draft, node);
     let name = &node.metadata.name;
     let object = format!("Node {name}");
@@ -125,7 +125,7 @@ fn cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
         let set_by = manager(node);
         let message = match &owner {
             None => format!("node {name} is cordoned, and not by maint (set by {set_by})"),
-            Some(_) if !set_by_us(node) => {
+            Some(_) if !is_cordoned_by_maint(node) => {
                 format!(
                     "node {name} is cordoned by someone else: it has our owner annotation, but the cordon was set by {set_by}"
                 )
@@ -144,10 +144,10 @@ fn cordon_at_start(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     }
 }
 
-fn cordon_is_ours(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
-    let Some(run) = run(input, draft) else { return };
+fn check_cordon_owned(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
+    let Some(run) = require_run(input, draft) else { return };
     let owner = owner(draft, node);
-    if draft.stops() {
+    if draft.is_blocking() {
         return;
     }
     let name = &node.metadata.name;
@@ -156,10 +156,11 @@ fn cordon_is_ours(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
         let message = format!("somebody uncordoned node {name} while this run was at work");
         (message, Evidence::new(&object, "spec.unschedulable", "false", "true"))
     } else if owner.as_ref().is_none_or(|owner| owner.maintenance != run.maintenance_uid) {
-        let seen = owner.map_or_else(|| "missing".to_owned(), |owner| format!("uid {}", owner.maintenance));
-        let message = format!("node {name} is cordoned, but no longer for this run: the owner annotation is {seen}");
-        (message, Evidence::new(&object, owner_field(), seen, format!("uid {}", run.maintenance_uid)))
-    } else if !run.was_unschedulable && !set_by_us(node) {
+        let observed = owner.map_or_else(|| "missing".to_owned(), |owner| format!("uid {}", owner.maintenance));
+        let message =
+            format!("node {name} is cordoned, but no longer for this run: the owner annotation is {observed}");
+        (message, Evidence::new(&object, owner_field(), observed, format!("uid {}", run.maintenance_uid)))
+    } else if !run.was_unschedulable && !is_cordoned_by_maint(node) {
         // Someone lifted our cordon and set his own: the annotation stayed. Pods may have come back in between.
         let set_by = manager(node);
         let message = format!("the cordon of node {name} is no longer ours: it was set anew by {set_by}");
@@ -170,7 +171,7 @@ fn cordon_is_ours(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     draft.block(Reason::CordonRemoved, message, evidence);
 }
 
-fn lease(input: &GateInput<'_>, draft: &mut Draft<'_>, leases: &[&Lease]) {
+fn check_lease(input: &GateInput<'_>, draft: &mut Draft<'_>, leases: &[&Lease]) {
     let name = input.target;
     let limit = input.settings.limits.node_lease_max_age_seconds;
     let age = nodes::lease_age_seconds(input, leases, name);
@@ -183,26 +184,26 @@ fn lease(input: &GateInput<'_>, draft: &mut Draft<'_>, leases: &[&Lease]) {
             Evidence::new(object, "spec.renewTime", format!("{age} s ago"), format!("<= {limit} s ago")),
         ),
         _ => {
-            let seen = age.map_or_else(|| "never".to_owned(), |age| format!("{age} s ago"));
+            let observed = age.map_or_else(|| "never".to_owned(), |age| format!("{age} s ago"));
             draft.block(
                 Reason::TargetNotReady,
                 format!(
-                    "the kubelet of node {name} does not report: its Lease was renewed {seen}, wanted within {limit} s"
+                    "the kubelet of node {name} does not report: its Lease was renewed {observed}, wanted within {limit} s"
                 ),
-                Evidence::new(object, "spec.renewTime", seen, format!("<= {limit} s ago")),
+                Evidence::new(object, "spec.renewTime", observed, format!("<= {limit} s ago")),
             );
         }
     }
 }
 
-fn rebooted(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
+fn check_rebooted(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     if !input.scope.reboots {
         return;
     }
-    let Some(run) = run(input, draft) else { return };
+    let Some(run) = require_run(input, draft) else { return };
     let name = &node.metadata.name;
     let evidence =
-        |value: &str, wanted: &str| Evidence::new(format!("Node {name}"), "status.nodeInfo.bootID", value, wanted);
+        |value: &str, expected: &str| Evidence::new(format!("Node {name}"), "status.nodeInfo.bootID", value, expected);
     let Some(before) = run.boot_id_before.as_deref().filter(|before| !before.is_empty()) else {
         draft.unknown(
             Reason::NodeDidNotReboot,
@@ -222,7 +223,7 @@ fn rebooted(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
 
 /// A lost address explains a tunnel or a member that does not come back (k3s#519, k3s#1170). Alone it only warns: where
 /// addresses are leased it is no fault, and what it breaks is found by the other gates.
-fn addresses(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
+fn check_addresses(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
     let Some(run) = input.run else { return };
     let now = node.addresses();
     if run.addresses_before.iter().all(|address| now.contains(address)) {
@@ -236,7 +237,7 @@ fn addresses(input: &GateInput<'_>, draft: &mut Draft<'_>, node: &Node) {
 }
 
 /// The run; these moments have no meaning without one.
-fn run<'a>(input: &GateInput<'a>, draft: &mut Draft<'_>) -> Option<&'a RunContext> {
+fn require_run<'a>(input: &GateInput<'a>, draft: &mut Draft<'_>) -> Option<&'a RunContext> {
     if input.run.is_none() {
         draft.unknown(
             Reason::ObservationFailed,

@@ -1,9 +1,9 @@
 //! Builders for the tables of the gates: a healthy cluster of three nodes that each row bends in one place.
 
+mod corrupt;
 pub(crate) mod longhorn;
 pub(crate) mod mutation;
 mod properties;
-mod spoil;
 mod storage;
 pub(crate) mod table;
 
@@ -12,16 +12,16 @@ use std::collections::BTreeMap;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-pub(crate) use self::spoil::{mutations, survivors};
+pub(crate) use self::corrupt::{mutations, survivors};
 pub(crate) use self::storage::{
     LonghornDocuments, longhorn_engine, longhorn_healthy, longhorn_replica, longhorn_setting, longhorn_volume,
     volume_attachment,
 };
-pub(crate) use super::support::draft::sentence;
+pub(crate) use super::support::draft::main_message;
 use super::{GateInput, GateSpec, RunContext};
 use crate::api::{Finding, Moment, SourceId, Status, Strategy, Trigger};
-use crate::config::{Length, Mode, Scope, Settings, Weekday, Window, Zone};
-use crate::facts::{Alert, Facts, Fill, Item, Listed, Observation, Source, SourceSpec};
+use crate::config::{Mode, Scope, Settings, Weekday, Window, WindowDuration, Zone};
+use crate::facts::{Alert, Facts, Item, ListSource, Listed, Observation, Source, SourceSpec};
 use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness};
 
 /// Everything that a gate is given, owned, so that a row can change any of it.
@@ -120,7 +120,7 @@ pub(crate) fn unattended(settings: Settings) -> Settings {
         name: "always".to_owned(),
         days: Weekday::ALL.to_vec(),
         start: "00:00".parse().expect("a time"),
-        duration: Some(Length::from_minutes(24 * 60)),
+        duration: Some(WindowDuration::from_minutes(24 * 60)),
         end: None,
         zone: Zone::UTC,
     };
@@ -170,7 +170,7 @@ impl Case {
     }
 
     /// Asks one gate, and checks what holds for every answer: only declared reasons, never a stop without evidence.
-    pub fn ask(&self, gate: &GateSpec) -> Finding {
+    pub fn evaluate(&self, gate: &GateSpec) -> Finding {
         let finding = (gate.check)(&self.input());
         assert_eq!(finding.gate, gate.id);
         let declared = gate.reasons.contains(&finding.reason) || super::COMMON_REASONS.contains(&finding.reason);
@@ -187,7 +187,7 @@ impl Case {
 #[derive(Clone)]
 pub(crate) struct World(pub BTreeMap<SourceId, Vec<Value>>);
 
-impl Fill for World {
+impl ListSource for World {
     fn list<S: Source>(&mut self, row: &SourceSpec) -> Listed<S> {
         match self.0.get(&row.id) {
             Some(documents) => known(documents),
@@ -247,7 +247,7 @@ impl World {
         if let Some(documents) = self.0.get(&SourceId::Alerts) {
             case.facts.alerts = alerts(documents);
         }
-        case.facts.matrix = Observation::Known { value: green_matrix(), at: now() };
+        case.facts.matrix = Observation::Known { value: healthy_matrix(), at: now() };
         case
     }
 }
@@ -411,20 +411,20 @@ pub(crate) fn controller_manager_lease(seconds: i64) -> Value {
 }
 
 /// The API servers of `worker1`, `worker2` ... with these answers, asked just now.
-pub(crate) fn api_servers(answers: &[Readiness]) -> Observation<Vec<ApiServer>> {
+pub(crate) fn api_servers(states: &[Readiness]) -> Observation<Vec<ApiServer>> {
     let server = |(readiness, number): (&Readiness, usize)| ApiServer {
         name: format!("worker{number}"),
         node: Some(format!("worker{number}")),
         address: format!("10.0.0.{number}:6443"),
         readiness: readiness.clone(),
     };
-    Observation::Known { value: answers.iter().zip(1..).map(server).collect(), at: now() }
+    Observation::Known { value: states.iter().zip(1..).map(server).collect(), at: now() }
 }
 
 /// Nine green cells.
-pub(crate) fn green_matrix() -> Matrix {
-    let pairs = NODES.iter().flat_map(|server| NODES.iter().map(move |node| (*server, *node)));
-    let cells = pairs.map(|(server, node)| Cell {
+pub(crate) fn healthy_matrix() -> Matrix {
+    let paths = NODES.iter().flat_map(|server| NODES.iter().map(move |node| (*server, *node)));
+    let cells = paths.map(|(server, node)| Cell {
         server: server.to_owned(),
         node: node.to_owned(),
         diagonal: server == node,

@@ -26,7 +26,7 @@
 #[cfg(test)]
 mod tests;
 
-use super::support::listing::{built_in, not_asked};
+use super::support::listing::{not_queried, read_built_in};
 use super::support::reading::may_be_a_dump;
 use super::{Batch, Draft, GateInput, GateSpec, Options, Read};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Status};
@@ -55,20 +55,20 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         // Where they could not be read the draft holds the unknown, and the Jobs are told all the same.
         Read::Unreadable | Read::Absent => Vec::new(),
-        Read::NotAsked if may_be_a_dump(input) => {
+        Read::NotQueried if may_be_a_dump(input) => {
             return draft.not_applicable(Reason::NotAsked, "this input holds no upgrade plans");
         }
-        Read::NotAsked => not_asked(&mut draft, SourceId::UpgradePlans).unwrap_or_default(),
+        Read::NotQueried => not_queried(&mut draft, SourceId::UpgradePlans).unwrap_or_default(),
     };
     for plan in &plans {
-        judge_plan(&mut draft, plan);
+        check_plan(&mut draft, plan);
     }
-    let jobs = built_in(&mut draft, SourceId::Jobs, &input.facts.jobs);
+    let jobs = read_built_in(&mut draft, SourceId::Jobs, &input.facts.jobs);
     let jobs = jobs.map(|listing| listing.items).unwrap_or_default();
     for job in &jobs {
         if is_upgrade(job) || is_helm(job) {
             installed = true;
-            judge_job(&mut draft, job, &plans);
+            check_job(&mut draft, job, &plans);
         }
     }
     if !installed {
@@ -82,17 +82,18 @@ fn check(input: &GateInput<'_>) -> Finding {
     draft.finish(format!("{plans} is at work, no chart is being installed"))
 }
 
-fn judge_plan(draft: &mut Draft<'_>, plan: &Plan) {
+fn check_plan(draft: &mut Draft<'_>, plan: &Plan) {
     let (name, complete) = (plan.metadata.full_name(), plan.complete());
     let object = format!("Plan {name}");
     let since = complete.and_then(|complete| complete.last_transition);
     if !plan.applying.is_empty() {
         let nodes = plan.applying.join(", ");
-        let message = format!("upgrade plan {name} is at work on {nodes}{}", told(complete));
+        let message = format!("upgrade plan {name} is at work on {nodes}{}", format_cause(complete));
         let evidence = Evidence::new(object, "status.applying", nodes, "no node");
         draft.add(Status::Block, Reason::UpgradeApplying, message, since, vec![evidence]);
     } else if plan.is_pending() {
-        let message = format!("upgrade plan {name} is not complete and may cordon nodes at any time{}", told(complete));
+        let message =
+            format!("upgrade plan {name} is not complete and may cordon nodes at any time{}", format_cause(complete));
         let value = complete.map_or("missing", |complete| complete.status.as_str());
         let evidence = Evidence::new(object, "status.conditions[Complete]", value, "True");
         draft.add(Status::Warn, Reason::UpgradePending, message, since, vec![evidence]);
@@ -100,7 +101,7 @@ fn judge_plan(draft: &mut Draft<'_>, plan: &Plan) {
 }
 
 /// Why it is not complete: a Job that failed, a window that is closed.
-fn told(complete: Option<&Condition>) -> String {
+fn format_cause(complete: Option<&Condition>) -> String {
     match complete {
         Some(complete) if !complete.message.is_empty() => format!(" ({})", complete.message),
         Some(complete) if !complete.reason.is_empty() => format!(" ({})", complete.reason),
@@ -108,8 +109,8 @@ fn told(complete: Option<&Condition>) -> String {
     }
 }
 
-fn judge_job(draft: &mut Draft<'_>, job: &Job, plans: &[&Plan]) {
-    if !job.is_at_work() {
+fn check_job(draft: &mut Draft<'_>, job: &Job, plans: &[&Plan]) {
+    if !job.is_in_progress() {
         return;
     }
     let name = job.metadata.full_name();
@@ -123,9 +124,9 @@ fn judge_job(draft: &mut Draft<'_>, job: &Job, plans: &[&Plan]) {
     let (reason, message) = if is_upgrade(job) {
         let plan = label(LABEL_PLAN).unwrap_or("an unknown plan");
         let node = label(LABEL_NODE).unwrap_or("an unknown node");
-        let is_it = |one: &&&Plan| one.metadata.name == plan && one.metadata.namespace == job.metadata.namespace;
-        let says = plans.iter().find(is_it);
-        if says.is_some_and(|plan| plan.applying.iter().any(|applying| applying == node)) {
+        let is_owner = |one: &&&Plan| one.metadata.name == plan && one.metadata.namespace == job.metadata.namespace;
+        let owner = plans.iter().find(is_owner);
+        if owner.is_some_and(|plan| plan.applying.iter().any(|applying| applying == node)) {
             // The plan has said it.
             return;
         }

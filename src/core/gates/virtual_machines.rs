@@ -59,7 +59,7 @@ pub(super) const GATE: GateSpec = GateSpec {
 };
 
 /// Label by which KubeVirt says that a node takes virtual machines.
-const TAKES_MACHINES: &str = "kubevirt.io/schedulable";
+const LABEL_SCHEDULABLE: &str = "kubevirt.io/schedulable";
 
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::VirtualMachines, input);
@@ -69,49 +69,51 @@ fn check(input: &GateInput<'_>) -> Finding {
     let instances = match draft.read(SourceId::VirtualMachineInstances, &input.facts.virtual_machine_instances) {
         Read::Known(instances) => instances,
         Read::Unreadable => return draft.finish(""),
-        Read::NotAsked => return draft.not_applicable(Reason::NotAsked, "this input holds no virtual machines"),
+        Read::NotQueried => return draft.not_applicable(Reason::NotAsked, "this input holds no virtual machines"),
         Read::Absent => {
             let message = "KubeVirt is not installed (no virtualmachineinstances.kubevirt.io)";
             return draft.not_applicable(Reason::NotInstalled, message);
         }
     };
-    let concerned: Vec<&Instance> =
-        instances.into_iter().filter(|one| !one.is_over() && (is_here(input, one) || is_coming(input, one))).collect();
+    let affected: Vec<&Instance> = instances
+        .into_iter()
+        .filter(|one| !one.is_finished() && (is_on_target(input, one) || is_migrating_to_target(input, one)))
+        .collect();
     let target = input.target;
-    if concerned.is_empty() {
+    if affected.is_empty() {
         return draft.finish(format!("no virtual machine is on {target}"));
     }
-    let count = concerned.len();
+    let count = affected.len();
     if input.moment == Moment::Handover {
-        for instance in concerned {
-            left(&mut draft, input, instance);
+        for instance in affected {
+            report_remaining(&mut draft, input, instance);
         }
-    } else if let Some(view) = View::read(&mut draft, input, &concerned) {
-        for instance in concerned {
-            view.judge(&mut draft, instance);
+    } else if let Some(checker) = EvictionChecker::read(&mut draft, input, &affected) {
+        for instance in affected {
+            checker.check(&mut draft, instance);
         }
     }
     draft.finish(format!("all {count} virtual machines on {target} can move"))
 }
 
 /// On the target. One that runs, and does not tell where, may be there.
-fn is_here(input: &GateInput<'_>, instance: &Instance) -> bool {
-    let waits = matches!(instance.phase.as_str(), "" | "Pending" | "Scheduling");
-    instance.node == input.target || (instance.node.is_empty() && !waits)
+fn is_on_target(input: &GateInput<'_>, instance: &Instance) -> bool {
+    let is_pending = matches!(instance.phase.as_str(), "" | "Pending" | "Scheduling");
+    instance.node == input.target || (instance.node.is_empty() && !is_pending)
 }
 
 /// On its way to the target.
-fn is_coming(input: &GateInput<'_>, instance: &Instance) -> bool {
-    instance.migration.as_ref().is_some_and(|migration| !migration.over && migration.target_node == input.target)
+fn is_migrating_to_target(input: &GateInput<'_>, instance: &Instance) -> bool {
+    instance.migration.as_ref().is_some_and(|migration| !migration.finished && migration.target_node == input.target)
 }
 
 fn object(instance: &Instance) -> String {
     format!("VirtualMachineInstance {}", instance.metadata.full_name())
 }
 
-fn left(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Instance) {
+fn report_remaining(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Instance) {
     let (name, target) = (instance.metadata.full_name(), input.target);
-    if is_here(input, instance) {
+    if is_on_target(input, instance) {
         let message = format!("virtual machine {name} is still on {target}");
         let evidence = Evidence::new(object(instance), "status.nodeName", target, "another node, or none");
         draft.block(Reason::VirtualMachineOnTarget, message, evidence);
@@ -123,52 +125,55 @@ fn left(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Instance) {
 }
 
 /// What the machines on the target are judged by.
-struct View<'a> {
+struct EvictionChecker<'a> {
     input: &'a GateInput<'a>,
     migrations: Vec<&'a Migration>,
     /// The cluster's own eviction strategy; none where it is not known: the draft holds the unknown, if one asks.
     default_strategy: Option<&'a str>,
     /// Whether another node could take a machine.
-    has_place: bool,
+    has_destination: bool,
 }
 
-impl<'a> View<'a> {
+impl<'a> EvictionChecker<'a> {
     fn read(draft: &mut Draft<'a>, input: &'a GateInput<'a>, instances: &[&Instance]) -> Option<Self> {
         let facts = input.facts;
         let because = "there are virtual machines";
         let nodes = NodeIndex::read(draft, input);
         let list = &facts.virtual_machine_migrations;
         let migrations = required(draft, SourceId::VirtualMachineMigrations, list, because);
-        let asked = instances.iter().any(|instance| instance.eviction_strategy.is_none());
-        let default_strategy = if asked { default_strategy(draft, input) } else { None };
+        let needs_default = instances.iter().any(|instance| instance.eviction_strategy.is_none());
+        let default_strategy = if needs_default { default_strategy(draft, input) } else { None };
         let (nodes, migrations) = (nodes?, migrations?);
-        let takes = |node: &crate::facts::Node| {
+        let is_destination = |node: &crate::facts::Node| {
             let name = node.metadata.name.as_str();
-            let labelled = node.metadata.labels.get(TAKES_MACHINES).is_some_and(|value| value == "true");
-            name != input.target && labelled && nodes.is_ready(name) && nodes.is_schedulable(name)
+            let labeled = node.metadata.labels.get(LABEL_SCHEDULABLE).is_some_and(|value| value == "true");
+            name != input.target && labeled && nodes.is_ready(name) && nodes.is_schedulable(name)
         };
-        let has_place = facts.nodes.good().any(takes);
-        Some(Self { input, migrations: migrations.items, default_strategy, has_place })
+        let has_destination = facts.nodes.good().any(is_destination);
+        Some(Self { input, migrations: migrations.items, default_strategy, has_destination })
     }
 
-    fn judge(&self, draft: &mut Draft<'_>, instance: &Instance) {
-        if !self.moves(draft, instance) && is_here(self.input, instance) && !changes(draft, self.input, instance) {
-            self.leaves(draft, instance);
+    fn check(&self, draft: &mut Draft<'_>, instance: &Instance) {
+        if !self.report_migration(draft, instance)
+            && is_on_target(self.input, instance)
+            && !report_transition(draft, self.input, instance)
+        {
+            self.check_eviction(draft, instance);
         }
     }
 
     /// Whether it is being moved, or is to be.
-    fn moves(&self, draft: &mut Draft<'_>, instance: &Instance) -> bool {
+    fn report_migration(&self, draft: &mut Draft<'_>, instance: &Instance) -> bool {
         let (name, metadata) = (instance.metadata.full_name(), &instance.metadata);
-        let wish = self.migrations.iter().find(|one| {
-            !one.is_over() && one.instance == metadata.name && one.metadata.namespace == metadata.namespace
+        let request = self.migrations.iter().find(|one| {
+            !one.is_finished() && one.instance == metadata.name && one.metadata.namespace == metadata.namespace
         });
-        let running = instance.migration.as_ref().filter(|state| !state.over);
-        let (object, field, value, since) = match (wish, running) {
-            (Some(wish), _) => {
-                let object = format!("VirtualMachineInstanceMigration {}", wish.metadata.full_name());
-                let phase = if wish.phase.is_empty() { "new" } else { &wish.phase };
-                (object, "status.phase", phase, wish.metadata.created)
+        let running = instance.migration.as_ref().filter(|state| !state.finished);
+        let (object, field, value, since) = match (request, running) {
+            (Some(request), _) => {
+                let object = format!("VirtualMachineInstanceMigration {}", request.metadata.full_name());
+                let phase = if request.phase.is_empty() { "new" } else { &request.phase };
+                (object, "status.phase", phase, request.metadata.created)
             }
             (None, Some(state)) => {
                 let to = if state.target_node.is_empty() { "no node yet" } else { &state.target_node };
@@ -184,28 +189,28 @@ impl<'a> View<'a> {
     }
 
     /// What an eviction would do to it.
-    fn leaves(&self, draft: &mut Draft<'_>, instance: &Instance) {
+    fn check_eviction(&self, draft: &mut Draft<'_>, instance: &Instance) {
         let (name, target) = (instance.metadata.full_name(), self.input.target);
         let Some(strategy) = instance.eviction_strategy.as_deref().or(self.default_strategy) else { return };
         let field = "spec.evictionStrategy";
         match strategy {
-            "None" => self.stops(draft, instance, strategy),
-            "LiveMigrateIfPossible" if !instance.can_migrate() => self.stops(draft, instance, strategy),
+            "None" => self.warn_will_stop(draft, instance, strategy),
+            "LiveMigrateIfPossible" if !instance.can_migrate() => self.warn_will_stop(draft, instance, strategy),
             "LiveMigrate" if !instance.can_migrate() => {
-                let says = says(instance);
+                let migratable = format_migratable(instance);
                 let message = format!(
                     "virtual machine {name} cannot leave {target}: it may only leave running (evictionStrategy is \
-                     {strategy}), and LiveMigratable is {says}"
+                     {strategy}), and LiveMigratable is {migratable}"
                 );
-                let evidence = Evidence::new(object(instance), "status.conditions[LiveMigratable]", says, "True");
+                let evidence = Evidence::new(object(instance), "status.conditions[LiveMigratable]", migratable, "True");
                 draft.block(Reason::VirtualMachineCannotMove, message, evidence);
             }
-            "LiveMigrate" | "LiveMigrateIfPossible" if !self.has_place => {
+            "LiveMigrate" | "LiveMigrateIfPossible" if !self.has_destination => {
                 let message = format!(
                     "virtual machine {name} cannot leave {target}: no other Ready, schedulable node takes virtual machines"
                 );
-                let wanted = format!("another Ready, schedulable node labelled {TAKES_MACHINES}=true");
-                let evidence = Evidence::new(object(instance), "status.nodeName", target, wanted);
+                let expected = format!("another Ready, schedulable node labelled {LABEL_SCHEDULABLE}=true");
+                let evidence = Evidence::new(object(instance), "status.nodeName", target, expected);
                 draft.block(Reason::VirtualMachineCannotMove, message, evidence);
             }
             "LiveMigrate" | "LiveMigrateIfPossible" => {}
@@ -224,7 +229,7 @@ impl<'a> View<'a> {
         }
     }
 
-    fn stops(&self, draft: &mut Draft<'_>, instance: &Instance, strategy: &str) {
+    fn warn_will_stop(&self, draft: &mut Draft<'_>, instance: &Instance, strategy: &str) {
         let (name, target) = (instance.metadata.full_name(), self.input.target);
         let message =
             format!("virtual machine {name} is stopped when {target} is drained (evictionStrategy is {strategy})");
@@ -234,9 +239,9 @@ impl<'a> View<'a> {
 }
 
 /// Whether it is starting or ending: what its eviction would do cannot be told yet.
-fn changes(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Instance) -> bool {
+fn report_transition(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Instance) -> bool {
     let (name, target) = (instance.metadata.full_name(), input.target);
-    let (word, field, value, since) = match instance.metadata.deletion_timestamp {
+    let (state, field, value, since) = match instance.metadata.deletion_timestamp {
         Some(at) => ("ending", "metadata.deletionTimestamp", at.to_string(), Some(at)),
         None if instance.phase == "Running" => return false,
         None => {
@@ -244,13 +249,13 @@ fn changes(draft: &mut Draft<'_>, input: &GateInput<'_>, instance: &Instance) ->
             ("starting", "status.phase", phase.to_owned(), instance.metadata.created)
         }
     };
-    let message = format!("virtual machine {name} is {word} on {target}");
+    let message = format!("virtual machine {name} is {state} on {target}");
     let evidence = vec![Evidence::new(object(instance), field, value, "Running")];
     draft.add(Status::Block, Reason::VirtualMachineInTransition, message, since, evidence);
     true
 }
 
-fn says(instance: &Instance) -> String {
+fn format_migratable(instance: &Instance) -> String {
     match instance.live_migratable() {
         None => "missing".to_owned(),
         Some(condition) if condition.reason.is_empty() => condition.status.as_str().to_owned(),

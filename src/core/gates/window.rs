@@ -16,11 +16,11 @@ use jiff::SignedDuration;
 use super::support::clocks;
 use super::support::reading::installed;
 use super::{Batch, Draft, GateInput, GateSpec, HardStop, Options};
-use crate::api::{Evidence, Finding, GateId, Heals, Moment, Phase, Policy, Reason, SourceId, Status, Trigger};
+use crate::api::{Evidence, Finding, GateId, Moment, Phase, Policy, Reason, SelfResolving, SourceId, Status, Trigger};
 use crate::config::{Mode, Zone};
 use crate::facts::Maintenance;
 use crate::mutant;
-use crate::windows::{self, Closed, Open, Opening, WindowState, told};
+use crate::windows::{self, Closed, Occurrence, Open, WindowState, local_and_utc};
 
 /// The row of this gate.
 pub(super) const GATE: GateSpec = GateSpec {
@@ -39,13 +39,13 @@ pub(super) const GATE: GateSpec = GateSpec {
     default_policy: Policy::Require,
     doc: "unattended runs only: inside a window with room left; the hard stop has not passed; clocks agree",
     check,
-    options: Options { batch: Batch::UniformExcept(standing_out), ..Options::DEFAULT },
+    options: Options { batch: Batch::UniformExcept(outliers), ..Options::DEFAULT },
 };
 
 /// The workers whose finding at moment `start` may differ from that of the other workers.
-fn standing_out<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
+fn outliers<'a>(input: &'a GateInput<'a>) -> BTreeSet<&'a str> {
     let runs = input.facts.maintenances.good();
-    runs.filter(|run| run.opening.is_some() && run.phase == Phase::Cancelled)
+    runs.filter(|run| run.occurrence.is_some() && run.phase == Phase::Cancelled)
         .map(|run| run.node_name.as_str())
         .collect()
 }
@@ -72,8 +72,8 @@ fn check(input: &GateInput<'_>) -> Finding {
 
 fn no_window(input: &GateInput<'_>, draft: &mut Draft<'_>) -> String {
     // In mode observe nothing starts, and a look asks for everything else.
-    let only_looks = input.settings.mode == Mode::Observe && input.run.is_none();
-    let status = if only_looks { Status::Warn } else { Status::Block };
+    let observe_only = input.settings.mode == Mode::Observe && input.run.is_none();
+    let status = if observe_only { Status::Warn } else { Status::Block };
     let message = "no window is configured, so that nothing ever starts unattended".to_owned();
     let evidence = Evidence::new(SETTINGS, "windows", "none", "at least one [[windows]]");
     draft.add(status, Reason::NoWindowConfigured, message, None, vec![evidence]);
@@ -85,46 +85,45 @@ fn in_window<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) -> String {
     match windows::state(&input.settings.windows, expected, input.now) {
         WindowState::Closed(closed) => {
             mutant!(StartsAnytime => return String::new());
-            outside(draft, &closed);
+            report_closed(draft, &closed);
             String::new()
         }
         WindowState::Open(open) => {
             if input.moment == Moment::Start {
-                room(input, draft, &open);
-                nodes_begun(input, draft, &open.opening);
+                check_time_left(input, draft, &open);
+                check_earlier_runs(input, draft, &open.opening);
             }
-            let (opening, zone) = (&open.opening, &open.opening.zone);
+            let (occurrence, zone) = (&open.opening, &open.opening.zone);
             format!(
                 "window {} is open since {}, for starts until {}, hard stop {}",
-                opening.window,
-                told(open.since, zone),
-                told(open.latest_start, zone),
-                told(open.ends_at, zone)
+                occurrence.window,
+                local_and_utc(open.since, zone),
+                local_and_utc(open.latest_start, zone),
+                local_and_utc(open.ends_at, zone)
             )
         }
     }
 }
 
-fn outside(draft: &mut Draft<'_>, closed: &Closed) {
+fn report_closed(draft: &mut Draft<'_>, closed: &Closed) {
     let opens = closed.next.as_ref().map_or_else(
         || "none opens again".to_owned(),
-        |next| format!("{} opens {}", next.window, told(next.starts_at, &next.zone)),
+        |next| format!("{} opens {}", next.window, local_and_utc(next.starts_at, &next.zone)),
     );
-    let last = closed
-        .last
-        .as_ref()
-        .map_or_else(String::new, |last| format!(" since {} closed {}", last.window, told(last.ends_at, &last.zone)));
+    let last = closed.last.as_ref().map_or_else(String::new, |last| {
+        format!(" since {} closed {}", last.window, local_and_utc(last.ends_at, &last.zone))
+    });
     let message = format!("no window is open{last}; {opens}");
     let since = closed.last.as_ref().map(|last| last.ends_at);
     let evidence = Evidence::new(SETTINGS, "windows", "closed", "open");
     draft.add(Status::Block, Reason::OutsideWindow, message, since, vec![evidence]);
     match &closed.next {
-        Some(next) => draft.heals(Heals::Yes, Some(next.starts_at)),
-        None => draft.heals(Heals::No, None),
+        Some(next) => draft.set_self_resolving(SelfResolving::Yes, Some(next.starts_at)),
+        None => draft.set_self_resolving(SelfResolving::No, None),
     }
 }
 
-fn room(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
+fn check_time_left(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
     mutant!(IgnoresRoom => return);
     if input.now <= open.latest_start {
         return;
@@ -134,8 +133,8 @@ fn room(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
     let message = format!(
         "window {} closes {}, in {left} s, and a run is expected to take {expected} s: the latest start was {}",
         open.opening.window,
-        told(open.ends_at, zone),
-        told(open.latest_start, zone)
+        local_and_utc(open.ends_at, zone),
+        local_and_utc(open.latest_start, zone)
     );
     let evidence = Evidence::new(
         SETTINGS,
@@ -147,18 +146,18 @@ fn room(input: &GateInput<'_>, draft: &mut Draft<'_>, open: &Open) {
 }
 
 /// What runs of this opening came to: how many nodes were begun with, whether one went wrong, whether this one did.
-fn nodes_begun<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, opening: &Opening) {
+fn check_earlier_runs<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, occurrence: &Occurrence) {
     let Some(records) = installed(input, draft, SourceId::Maintenances, &input.facts.maintenances) else { return };
-    let id = opening.id();
-    let of_opening: Vec<&Maintenance> =
-        records.into_iter().filter(|record| record.opening.as_deref() == Some(id.as_str())).collect();
-    went_wrong(input, draft, &id, &of_opening);
-    let begun: BTreeSet<&str> = of_opening.iter().map(|record| record.node_name.as_str()).collect();
+    let id = occurrence.id();
+    let runs: Vec<&Maintenance> =
+        records.into_iter().filter(|record| record.occurrence.as_deref() == Some(id.as_str())).collect();
+    check_failed_runs(input, draft, &id, &runs);
+    let started: BTreeSet<&str> = runs.iter().map(|record| record.node_name.as_str()).collect();
     let limit = input.settings.max_nodes_per_window;
-    if u32::try_from(begun.len()).unwrap_or(u32::MAX) < limit {
+    if u32::try_from(started.len()).unwrap_or(u32::MAX) < limit {
         return;
     }
-    let names: Vec<&str> = begun.into_iter().collect();
+    let names: Vec<&str> = started.into_iter().collect();
     let count = names.len();
     let message = format!("{count} of {limit} nodes were begun in {id}: {}", names.join(", "));
     let evidence = Evidence::new(SETTINGS, "max_nodes_per_window", limit.to_string(), format!("more than {count}"));
@@ -167,8 +166,8 @@ fn nodes_begun<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>, opening: &Openi
 
 /// A night in which something went wrong is over: whatever it was may hit the next node as well, and a person looks
 /// first. A run that was held and went on by itself counts too.
-fn went_wrong(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, of_opening: &[&Maintenance]) {
-    for record in of_opening {
+fn check_failed_runs(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, runs: &[&Maintenance]) {
+    for record in runs {
         let object = format!("Maintenance {}", record.metadata.name);
         let outcome = if record.outcome.is_empty() { String::new() } else { format!(" ({})", record.outcome) };
         let stopped = match record.phase.get() {
@@ -194,24 +193,24 @@ fn went_wrong(input: &GateInput<'_>, draft: &mut Draft<'_>, id: &str, of_opening
 
 fn hard_stop(input: &GateInput<'_>, draft: &mut Draft<'_>, stop: &HardStop) -> String {
     // An opening is called after its window and its day; a window that is no longer configured is told in UTC.
-    let named = |name: &str| stop.opening.strip_prefix(name).is_some_and(|rest| rest.len() == "-2026-11-30".len());
+    let named = |name: &str| stop.occurrence.strip_prefix(name).is_some_and(|rest| rest.len() == "-2026-11-30".len());
     let window = input.settings.windows.iter().find(|window| named(&window.name));
     let zone = window.map_or(Zone::UTC, |window| window.zone.clone());
-    let opening = &stop.opening;
+    let occurrence = &stop.occurrence;
     mutant!(IgnoresHardStop => return String::new());
     match stop.at {
         Some(at) if input.now < at => {
-            format!("the hard stop of {opening} is {}", told(at, &zone))
+            format!("the hard stop of {occurrence} is {}", local_and_utc(at, &zone))
         }
         Some(at) => {
-            let message = format!("the window {opening} closed {}", told(at, &zone));
-            let evidence = Evidence::new(opening, "hard stop", at.to_string(), "not passed");
+            let message = format!("the window {occurrence} closed {}", local_and_utc(at, &zone));
+            let evidence = Evidence::new(occurrence, "hard stop", at.to_string(), "not passed");
             draft.add(Status::Block, Reason::OutsideWindow, message, Some(at), vec![evidence]);
             String::new()
         }
         None => {
-            let message = format!("when the window {opening} closes cannot be read from the record");
-            draft.block(Reason::OutsideWindow, message, Evidence::new(opening, "hard stop", "unreadable", "a time"));
+            let message = format!("when the window {occurrence} closes cannot be read from the record");
+            draft.block(Reason::OutsideWindow, message, Evidence::new(occurrence, "hard stop", "unreadable", "a time"));
             String::new()
         }
     }

@@ -31,16 +31,16 @@
 //! `PodPinnedToNode.md`, `GraceTooLong.md`, `NoRoomElsewhere.md`, `JobRunningOnTarget.md`, `WebhookOnlyOnTarget.md`,
 //! `IdentityProviderOnlyOnTarget.md`, `WorkloadNotRecovered.md`
 
-mod meanwhile;
+mod capacity;
+mod impact;
 pub(crate) mod recovery;
-mod room;
 #[cfg(test)]
 mod tests;
 
 use std::collections::BTreeSet;
 
 use super::support::drain;
-use super::support::listing::built_in;
+use super::support::listing::read_built_in;
 use super::{Draft, GateInput, GateSpec, Options};
 use crate::api::{Evidence, Finding, GateId, Moment, Policy, Reason, SourceId, Strategy};
 use crate::drain::{DrainPlan, Warning, WarningKind};
@@ -104,7 +104,7 @@ pub const MAX_DAEMON_SETS: usize = 100;
 fn check(input: &GateInput<'_>) -> Finding {
     let mut draft = Draft::new(GateId::Workloads, input);
     match (input.moment, input.strategy) {
-        (Moment::Verify, _) => return returned(draft, input),
+        (Moment::Verify, _) => return check_daemon_sets(draft, input),
         (Moment::Settle, _) => {
             recovery::check(&mut draft, input);
             return draft.finish(format!("the workloads of {} have recovered", input.target));
@@ -114,9 +114,9 @@ fn check(input: &GateInput<'_>) -> Finding {
         }
         _ => {}
     }
-    let Some(view) = drain::view(&mut draft, input) else { return draft.finish("") };
+    let Some(view) = drain::classify_pods(&mut draft, input) else { return draft.finish("") };
     if input.moment == Moment::Handover {
-        for entry in view.going() {
+        for entry in view.to_evict() {
             let name = entry.pod.metadata.full_name();
             let evidence = Evidence::new(format!("Pod {name}"), "spec.nodeName", input.target, "another node, or gone");
             draft.block(Reason::PodsRemaining, format!("pod {name} is still on {}", input.target), evidence);
@@ -127,25 +127,25 @@ fn check(input: &GateInput<'_>) -> Finding {
     for pod in &plan.never {
         if matches!(pod.reason, Reason::PodWithoutController | Reason::PodSkippedWithKured) {
             let name = format!("{}/{}", pod.namespace, pod.name);
-            let (field, wanted) = match pod.reason {
+            let (field, expected) = match pod.reason {
                 Reason::PodWithoutController => ("metadata.ownerReferences", "a controller that is there"),
                 _ => ("what becomes of it", "evicted"),
             };
             let value = if pod.reason == Reason::PodWithoutController { "none" } else { "skipped" };
-            let evidence = Evidence::new(format!("Pod {name}"), field, value, wanted);
+            let evidence = Evidence::new(format!("Pod {name}"), field, value, expected);
             draft.block(pod.reason, format!("pod {name} {}; {}", pod.why, pod.remedy), evidence);
         }
     }
     for warning in &plan.warnings {
         warn(&mut draft, input, warning);
     }
-    let note = if meanwhile::tell(&mut draft, input, &view) { "" } else { "; room on other nodes was not counted" };
+    let note = if impact::report(&mut draft, input, &view) { "" } else { "; room on other nodes was not counted" };
     draft.finish(format!("no pod of {} would be lost{note}", input.target))
 }
 
 /// What is told of the plan's warnings: not what every night has.
 fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
-    let (reason, field, value, wanted) = match warning.kind {
+    let (reason, field, value, expected) = match warning.kind {
         WarningKind::Pinned => (Reason::PodPinnedToNode, "nodes that it may run on", input.target, "another one, too"),
         WarningKind::LongGrace => {
             (Reason::GraceTooLong, "terminationGracePeriodSeconds", "longer than the drain may take", "shorter")
@@ -163,21 +163,21 @@ fn warn(draft: &mut Draft<'_>, input: &GateInput<'_>, warning: &Warning) {
     draft.warn(
         reason,
         format!("{} {}", warning.object, warning.message),
-        Evidence::new(&warning.object, field, value, wanted),
+        Evidence::new(&warning.object, field, value, expected),
     );
 }
 
 /// The DaemonSets that had a Ready pod on the node have one again.
-fn returned<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
-    let Some(pods) = built_in(&mut draft, SourceId::TargetPods, &input.facts.target_pods) else {
+fn check_daemon_sets<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
+    let Some(pods) = read_built_in(&mut draft, SourceId::TargetPods, &input.facts.target_pods) else {
         return draft.finish("");
     };
-    let Some(daemon_sets) = built_in(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets) else {
+    let Some(daemon_sets) = read_built_in(&mut draft, SourceId::DaemonSets, &input.facts.daemon_sets) else {
         return draft.finish("");
     };
-    let wanted = input.run.map(|run| run.daemon_sets.as_slice()).unwrap_or_default();
+    let expected = input.run.map(|run| run.daemon_sets.as_slice()).unwrap_or_default();
     let ready = ready_daemon_sets(pods.items.iter().copied(), input.target);
-    for name in wanted {
+    for name in expected {
         let deleted = daemon_sets.complete
             && !daemon_sets
                 .items
@@ -194,7 +194,7 @@ fn returned<'a>(mut draft: Draft<'a>, input: &'a GateInput<'a>) -> Finding {
     if input.run.is_some_and(|run| run.was_unschedulable) {
         recovery::check(&mut draft, input);
     }
-    let count = wanted.len();
+    let count = expected.len();
     draft.finish(match count {
         0 => format!("no DaemonSet had a Ready pod on {} at the start", input.target),
         1 => "the DaemonSet that had a Ready pod here at the start has one again".to_owned(),
@@ -213,7 +213,8 @@ pub fn daemon_sets_of(pods: &Listed<Pod>, node: &str) -> Vec<String> {
 }
 
 fn ready_daemon_sets<'a>(pods: impl Iterator<Item = &'a Pod>, node: &str) -> BTreeSet<String> {
-    let here = pods.filter(|pod| pod.node_name.as_deref() == Some(node) && pod.is_of("DaemonSet") && pod.is_ready());
+    let here = pods
+        .filter(|pod| pod.node_name.as_deref() == Some(node) && pod.is_controlled_by("DaemonSet") && pod.is_ready());
     let name = |pod: &Pod| pod.controller.as_ref().map(|owner| format!("{}/{}", pod.metadata.namespace, owner.name));
     here.filter_map(name).collect()
 }

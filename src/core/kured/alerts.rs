@@ -23,16 +23,16 @@ impl Alerts {
     /// Reads the answer to the query `ALERTS`. Pending alerts count like firing ones, as they do for kured without
     /// `--alert-firing-only`; those of maint itself (`maint...`, or label `app="maint"`) and the ones to ignore do not.
     #[must_use]
-    pub fn read(status: u16, body: &[u8], settings: &KuredSettings) -> Self {
-        let Ok(answer) = serde_json::from_slice::<Value>(body) else {
+    pub fn parse(status: u16, body: &[u8], settings: &KuredSettings) -> Self {
+        let Ok(response) = serde_json::from_slice::<Value>(body) else {
             return Self::Failed(format!("Prometheus answered {status} without JSON"));
         };
-        if status != 200 || answer.get("status").and_then(Value::as_str) != Some("success") {
-            let why = answer.get("error").and_then(Value::as_str).unwrap_or("no success");
+        if status != 200 || response.get("status").and_then(Value::as_str) != Some("success") {
+            let why = response.get("error").and_then(Value::as_str).unwrap_or("no success");
             return Self::Failed(format!("Prometheus answered {status}: {why}"));
         }
-        let vector = answer.pointer("/data/resultType").and_then(Value::as_str) == Some("vector");
-        let samples = answer.pointer("/data/result").and_then(Value::as_array).filter(|_| vector);
+        let vector = response.pointer("/data/resultType").and_then(Value::as_str) == Some("vector");
+        let samples = response.pointer("/data/result").and_then(Value::as_array).filter(|_| vector);
         let Some(samples) = samples else {
             return Self::Failed("Prometheus answered ALERTS with something that is no vector".to_owned());
         };
@@ -41,8 +41,8 @@ impl Alerts {
             let label = |name: &str| sample.get("metric").and_then(|metric| metric.get(name)).and_then(Value::as_str);
             // An alert whose name cannot be read is nobody's to pass over.
             let name = label("alertname").filter(|name| !name.is_empty()).unwrap_or("an alert without a name");
-            let ours = Alert::is_own_name(name) || label("app") == Some("maint");
-            if !ours && !settings.ignore_alerts.iter().any(|ignored| ignored == name) {
+            let is_own = Alert::is_own_name(name) || label("app") == Some("maint");
+            if !is_own && !settings.ignore_alerts.iter().any(|ignored| ignored == name) {
                 names.push(name.to_owned());
             }
         }
@@ -53,7 +53,7 @@ impl Alerts {
 
     /// Names for a sentence.
     #[must_use]
-    pub fn names(names: &[String]) -> String {
+    pub fn format_names(names: &[String]) -> String {
         let more = names.len().saturating_sub(SHOWN);
         let shown = names.iter().take(SHOWN).cloned().collect::<Vec<_>>().join(", ");
         if more == 0 { shown } else { format!("{shown} and {more} more") }
@@ -64,8 +64,8 @@ impl Alerts {
 /// neither 0 nor 1.
 #[must_use]
 pub fn reboot_required(metrics: &str, node: &str) -> Option<bool> {
-    let wanted = format!("kured_reboot_required{{node=\"{node}\"}}");
-    let value = metrics.lines().find_map(|line| line.trim().strip_prefix(&wanted)?.split_whitespace().next())?;
+    let expected = format!("kured_reboot_required{{node=\"{node}\"}}");
+    let value = metrics.lines().find_map(|line| line.trim().strip_prefix(&expected)?.split_whitespace().next())?;
     match value.parse::<f64>() {
         Ok(number) if number.to_bits() == 1.0_f64.to_bits() => Some(true),
         Ok(number) if number.to_bits() == 0.0_f64.to_bits() => Some(false),
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn alerts_block_by_name_and_what_is_no_answer_fails() {
+    fn parses_alerts_and_rejects_invalid_responses() {
         let settings = KuredSettings { ignore_alerts: vec!["Watchdog".into()], ..KuredSettings::default() };
         let vector =
             |samples: &str| format!(r#"{{"status":"success","data":{{"resultType":"vector","result":[{samples}]}}}}"#);
@@ -121,16 +121,16 @@ mod tests {
             ("success of a 500", 500, vector(""), failed("Prometheus answered 500: no success")),
             ("a page", 200, "<html>".into(), failed("Prometheus answered 200 without JSON")),
         ];
-        for (row, status, body, wanted) in rows {
-            assert_eq!(Alerts::read(status, body.as_bytes(), &settings), wanted, "{row}");
+        for (row, status, body, expected) in rows {
+            assert_eq!(Alerts::parse(status, body.as_bytes(), &settings), expected, "{row}");
         }
         let many: Vec<String> = ["a", "b", "c", "d", "e", "f", "g"].map(str::to_owned).to_vec();
-        assert_eq!(Alerts::names(&many), "a, b, c, d, e and 2 more");
-        assert_eq!(Alerts::names(&many[..2]), "a, b");
+        assert_eq!(Alerts::format_names(&many), "a, b, c, d, e and 2 more");
+        assert_eq!(Alerts::format_names(&many[..2]), "a, b");
     }
 
     #[test]
-    fn the_metric_counts_for_its_node_and_for_plain_values_only() {
+    fn parses_reboot_required_for_the_node() {
         let rows = [
             ("wanted", "# TYPE kured_reboot_required gauge\nkured_reboot_required{node=\"worker2\"} 1\n", Some(true)),
             ("not wanted", "kured_reboot_required{node=\"worker2\"} 0\n", Some(false)),
@@ -140,8 +140,8 @@ mod tests {
             ("commented", "# kured_reboot_required{node=\"worker2\"} 1\n", None),
             ("nothing", "", None),
         ];
-        for (row, metrics, wanted) in rows {
-            assert_eq!(reboot_required(metrics, "worker2"), wanted, "{row}");
+        for (row, metrics, expected) in rows {
+            assert_eq!(reboot_required(metrics, "worker2"), expected, "{row}");
         }
     }
 }

@@ -17,8 +17,8 @@ pub(super) fn parse(text: &str) -> Result<i64, &'static str> {
     }
     let (mut rest, mut total) = (rest, 0_i128);
     while !rest.is_empty() {
-        let whole = digits(rest);
-        let (number, after) = rest.split_at(whole);
+        let integer_len = digits(rest);
+        let (number, after) = rest.split_at(integer_len);
         let (fraction, after) = match after.strip_prefix('.') {
             Some(after) => after.split_at(digits(after)),
             None => ("", after),
@@ -56,7 +56,7 @@ fn digits(text: &str) -> usize {
 }
 
 /// `1h30m`, `45s`, `0s`: a length of time for people, in Go's words.
-pub(super) fn shown(nanoseconds: i64) -> String {
+pub(super) fn format(nanoseconds: i64) -> String {
     if nanoseconds % 1_000_000_000 != 0 {
         return format!("{nanoseconds}ns");
     }
@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn lengths_are_read_as_go_reads_them() {
+    fn parses_like_go() {
         let s = 1_000_000_000_i64;
         let rows = [
             ("1h", Ok(3_600 * s)),
@@ -101,19 +101,19 @@ mod tests {
             ("99999999999h", Err("it is too long")),
             ("999999999999999999999999h", Err("it is too long")),
         ];
-        for (text, wanted) in rows {
-            assert_eq!(parse(text), wanted, "{text}");
+        for (text, expected) in rows {
+            assert_eq!(parse(text), expected, "{text}");
         }
     }
 
     #[test]
-    fn what_is_shown_means_the_same() {
-        for (text, wanted) in
+    fn format_round_trips() {
+        for (text, expected) in
             [("0", "0s"), ("60s", "1m"), ("3661s", "1h1m1s"), ("-90s", "-1m30s"), ("1ms", "1000000ns")]
         {
-            let length = parse(text).expect(text);
-            assert_eq!(shown(length), wanted);
-            assert_eq!(parse(wanted), Ok(length));
+            let nanoseconds = parse(text).expect(text);
+            assert_eq!(format(nanoseconds), expected);
+            assert_eq!(parse(expected), Ok(nanoseconds));
         }
     }
 }

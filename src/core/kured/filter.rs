@@ -40,8 +40,8 @@ pub fn matches(expression: &str) -> Result<Matches, String> {
         .thompson(thompson::Config::new().utf8(false).nfa_size_limit(Some(SIZE_LIMIT)))
         .build(expression)
         .map_err(|error| std::error::Error::source(&error).map_or_else(|| error.to_string(), ToString::to_string))?;
-    let told = |error: StartError| error.to_string();
-    let mut state = automaton.start_state(&start::Config::new().anchored(Anchored::No)).map_err(told)?;
+    let describe = |error: StartError| error.to_string();
+    let mut state = automaton.start_state(&start::Config::new().anchored(Anchored::No)).map_err(describe)?;
     for byte in PREFIX.bytes() {
         state = automaton.next_state(state, byte);
         if automaton.is_match_state(state) {
@@ -91,7 +91,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_name_of_ours_is_asked_for_at_once() {
+    fn classifies_expressions() {
         let rows = [
             ("^RebootRequired$", Matches::None),
             ("^(RebootRequired|Watchdog)$", Matches::None),
@@ -116,13 +116,13 @@ mod tests {
             ("^MAINT: ", Matches::None),
             ("(?i)^MAINT: ", Matches::All),
         ];
-        for (expression, wanted) in rows {
-            assert_eq!(matches(expression), Ok(wanted), "{expression}");
+        for (expression, expected) in rows {
+            assert_eq!(matches(expression), Ok(expected), "{expression}");
         }
     }
 
     #[test]
-    fn what_is_no_expression_is_an_error() {
+    fn rejects_invalid_expressions() {
         for expression in ["(", "a{2,1}", r"\pL", "[z-a]"] {
             assert!(matches(expression).is_err(), "{expression}");
         }

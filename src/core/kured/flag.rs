@@ -206,7 +206,7 @@ impl Flag {
 
     /// Where to set it, for people: `--period (chart: configuration.period)`.
     #[must_use]
-    pub fn told(self) -> String {
+    pub fn describe(self) -> String {
         match self.spec().helm {
             "" if matches!(self, Self::DsName | Self::DsNamespace | Self::NodeId) => format!("--{self}"),
             "" => format!("--{self} (chart: extraArgs.{self})"),
@@ -220,10 +220,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_flag_is_told_with_its_variable_and_its_place_in_the_chart() {
+    fn formats_variable_and_chart_value() {
         assert_eq!(Flag::PrometheusUrl.variable(), "KURED_PROMETHEUS_URL");
-        assert_eq!(Flag::PrometheusUrl.told(), "--prometheus-url (chart: configuration.prometheusUrl)");
-        assert_eq!(Flag::NodeId.told(), "--node-id");
+        assert_eq!(Flag::PrometheusUrl.describe(), "--prometheus-url (chart: configuration.prometheusUrl)");
+        assert_eq!(Flag::NodeId.describe(), "--node-id");
         assert_eq!(Flag::ALL.len(), 43);
     }
 

@@ -5,10 +5,10 @@
 
 use std::collections::BTreeMap;
 
+use super::command_line::CommandLine;
 use super::duration;
 use super::flag::{Flag, Kind};
 use super::version::{self, UnknownVersion, Version};
-use super::words::Words;
 use crate::facts::Container;
 
 /// Where a value comes from.
@@ -55,7 +55,7 @@ pub struct Flags {
     pub version: Result<Version, UnknownVersion>,
     /// Words that kured does not take, and what hides all of them: with one of these it does not start, or nothing is
     /// known.
-    pub odd: Vec<FlagProblem>,
+    pub general_problems: Vec<FlagProblem>,
     values: BTreeMap<Flag, (Result<Value, FlagProblem>, Origin)>,
 }
 
@@ -66,29 +66,30 @@ impl Flags {
     /// Reads the flags of a container. `node` is the node that its pod runs on; none for a template.
     #[must_use]
     pub fn of(container: &Container, node: Option<&str>) -> Self {
-        let words = Words::of(container, node);
+        let command = CommandLine::of(container, node);
         let version = version::of_image(&container.image);
-        let mut odd = Vec::new();
-        if let Some(program) = words.program.as_deref().filter(|program| program.rsplit('/').next() != Some("kured")) {
-            odd.push(problem(
+        let mut problems = Vec::new();
+        if let Some(program) = command.program.as_deref().filter(|program| program.rsplit('/').next() != Some("kured"))
+        {
+            problems.push(problem(
                 ALL_FLAGS,
                 program,
                 "cannot be known: the container runs another program, which may start kured",
             ));
         }
         for source in &container.env_from {
-            odd.push(problem(
+            problems.push(problem(
                 ALL_FLAGS,
                 source,
                 &format!("may be set by {source} (envFrom), which maint does not read"),
             ));
         }
-        let line = command_line(&words, version.as_ref().ok(), &mut odd);
+        let line = parse_command_line(&command, version.as_ref().ok(), &mut problems);
         let values = Flag::ALL
             .iter()
-            .map(|flag| (*flag, value_of(*flag, line.get(flag), &words, version.as_ref().ok().copied())))
+            .map(|flag| (*flag, value_of(*flag, line.get(flag), &command, version.as_ref().ok().copied())))
             .collect();
-        Self { version, odd, values }
+        Self { version, general_problems: problems, values }
     }
 
     /// A flag that is on or off.
@@ -113,7 +114,7 @@ impl Flags {
     /// A length of time, in nanoseconds.
     pub fn nanoseconds(&self, flag: Flag) -> Result<i64, FlagProblem> {
         match self.value(flag)? {
-            Value::Duration(length) => Ok(length),
+            Value::Duration(nanoseconds) => Ok(nanoseconds),
             _ => Err(problem(flag.as_str(), "", "is no length of time")),
         }
     }
@@ -149,16 +150,16 @@ impl Flags {
     #[must_use]
     pub fn problems(&self) -> Vec<FlagProblem> {
         let values = self.values.values().filter_map(|(value, _)| value.as_ref().err());
-        self.odd.iter().chain(values).cloned().collect()
+        self.general_problems.iter().chain(values).cloned().collect()
     }
 
     /// Its value for people, in kured's spelling.
     #[must_use]
-    pub fn shown(&self, flag: Flag) -> String {
+    pub fn format_value(&self, flag: Flag) -> String {
         match self.values.get(&flag) {
             Some((Ok(Value::Bool(on)), _)) => on.to_string(),
             Some((Ok(Value::Int(number)), _)) => number.to_string(),
-            Some((Ok(Value::Duration(length)), _)) => duration::shown(*length),
+            Some((Ok(Value::Duration(nanoseconds)), _)) => duration::format(*nanoseconds),
             Some((Ok(Value::Text(text)), _)) if text.is_empty() => "empty".to_owned(),
             Some((Ok(Value::Text(text)), _)) => text.clone(),
             Some((Ok(Value::List(list)), _)) => list.join(","),
@@ -170,7 +171,7 @@ impl Flags {
 
     fn value(&self, flag: Flag) -> Result<Value, FlagProblem> {
         // What hides everything hides this one too.
-        if let Some(hidden) = self.odd.iter().find(|odd| odd.flag == ALL_FLAGS) {
+        if let Some(hidden) = self.general_problems.iter().find(|problems| problems.flag == ALL_FLAGS) {
             return Err(FlagProblem { flag: flag.as_str().to_owned(), ..hidden.clone() });
         }
         match self.values.get(&flag) {
@@ -186,17 +187,21 @@ fn problem(flag: &str, value: &str, text: &str) -> FlagProblem {
 
 /// What stands on the command line, as pflag reads it: a flag takes the next word unless it is on or off, `--` ends the
 /// flags, other words are overlooked.
-fn command_line(words: &Words, version: Option<&Version>, odd: &mut Vec<FlagProblem>) -> BTreeMap<Flag, Given> {
+fn parse_command_line(
+    command: &CommandLine,
+    version: Option<&Version>,
+    problems: &mut Vec<FlagProblem>,
+) -> BTreeMap<Flag, Given> {
     let mut given: BTreeMap<Flag, Given> = BTreeMap::new();
-    let mut rest = words.line.iter();
-    while let Some((raw, word)) = rest.next() {
-        let Some(word) = word else {
+    let mut rest = command.args.iter();
+    while let Some((raw, arg)) = rest.next() {
+        let Some(arg) = arg else {
             let named =
                 raw.strip_prefix("--").and_then(|long| long.split_once('=')).map(|(name, _)| name.parse::<Flag>());
             match named {
                 Some(Ok(flag)) => given.entry(flag).or_default().push(None),
                 // Which flag it sets is hidden too.
-                _ => odd.push(problem(
+                _ => problems.push(problem(
                     ALL_FLAGS,
                     raw,
                     "may be set by a word of the command line that comes from elsewhere (valueFrom)",
@@ -204,14 +209,14 @@ fn command_line(words: &Words, version: Option<&Version>, odd: &mut Vec<FlagProb
             }
             continue;
         };
-        if word == "--" {
+        if arg == "--" {
             break;
         }
-        let Some(long) = word.strip_prefix("--") else {
-            if word.len() > 1 && word.starts_with('-') {
-                odd.push(problem(
-                    word.trim_start_matches('-'),
-                    word,
+        let Some(long) = arg.strip_prefix("--") else {
+            if arg.len() > 1 && arg.starts_with('-') {
+                problems.push(problem(
+                    arg.trim_start_matches('-'),
+                    arg,
                     "is no flag of kured (one dash): it does not start",
                 ));
             }
@@ -219,7 +224,7 @@ fn command_line(words: &Words, version: Option<&Version>, odd: &mut Vec<FlagProb
         };
         let (name, value) = long.split_once('=').map_or((long, None), |(name, value)| (name, Some(value.to_owned())));
         let Ok(flag) = name.parse::<Flag>() else {
-            odd.push(problem(
+            problems.push(problem(
                 name,
                 value.as_deref().unwrap_or_default(),
                 "is no flag of kured 1.23.0: kured of that version does not start with it",
@@ -228,7 +233,7 @@ fn command_line(words: &Words, version: Option<&Version>, odd: &mut Vec<FlagProb
         };
         let since = flag.spec().since;
         if let Some(version) = version.filter(|version| **version < since) {
-            odd.push(problem(
+            problems.push(problem(
                 name,
                 "",
                 &format!("is not known to kured {version} (since {since}): it does not start with it"),
@@ -240,7 +245,7 @@ fn command_line(words: &Words, version: Option<&Version>, odd: &mut Vec<FlagProb
             None => match rest.next() {
                 Some((_, next)) => next.clone(),
                 None => {
-                    odd.push(problem(name, "", "has no value: kured does not start"));
+                    problems.push(problem(name, "", "has no value: kured does not start"));
                     continue;
                 }
             },
@@ -254,13 +259,13 @@ fn command_line(words: &Words, version: Option<&Version>, odd: &mut Vec<FlagProb
 fn value_of(
     flag: Flag,
     line: Option<&Given>,
-    words: &Words,
+    command: &CommandLine,
     version: Option<Version>,
 ) -> (Result<Value, FlagProblem>, Origin) {
     let spec = flag.spec();
     // An older version overlooks a variable that it has no flag for; on its command line it would not start.
     let known = version.is_none_or(|version| version >= spec.since);
-    let variable = words.variable(&flag.variable()).filter(|_| known);
+    let variable = command.variable(&flag.variable()).filter(|_| known);
     let wins = version.map(|version| version >= Version::ENVIRONMENT_WINS);
     let variable = match (variable, wins, spec.kind) {
         // `--blocking-pod-selector` has no form in the environment any more.
@@ -270,10 +275,10 @@ fn value_of(
         (variable, _, _) => variable,
     };
     match (line, variable) {
-        (None, None) => (read(flag, &[Some(spec.default.to_owned())]), Origin::Default),
-        (Some(line), None) => (read(flag, line), Origin::CommandLine),
+        (None, None) => (parse_value(flag, &[Some(spec.default.to_owned())]), Origin::Default),
+        (Some(line), None) => (parse_value(flag, line), Origin::CommandLine),
         (None, Some(variable)) => {
-            let value = read(flag, std::slice::from_ref(variable));
+            let value = parse_value(flag, std::slice::from_ref(variable));
             // Without a version it is not known whether an empty or a listed one counts at all.
             let unsure = wins.is_none() && (variable.as_deref() == Some("") || spec.kind == Kind::Array);
             let value = if unsure { Err(needs_version(flag, variable.as_deref())) } else { value };
@@ -283,12 +288,13 @@ fn value_of(
             // pflag adds to a list that was set before.
             Some(true) if spec.kind == Kind::Slice => {
                 let both: Given = line.iter().chain([variable]).cloned().collect();
-                (read(flag, &both), Origin::Environment)
+                (parse_value(flag, &both), Origin::Environment)
             }
-            Some(true) => (read(flag, std::slice::from_ref(variable)), Origin::Environment),
-            Some(false) => (read(flag, line), Origin::CommandLine),
+            Some(true) => (parse_value(flag, std::slice::from_ref(variable)), Origin::Environment),
+            Some(false) => (parse_value(flag, line), Origin::CommandLine),
             None => {
-                let (by_line, by_variable) = (read(flag, line), read(flag, std::slice::from_ref(variable)));
+                let (by_line, by_variable) =
+                    (parse_value(flag, line), parse_value(flag, std::slice::from_ref(variable)));
                 let same = by_line.is_ok() && by_line == by_variable;
                 (if same { by_line } else { Err(needs_version(flag, variable.as_deref())) }, Origin::Environment)
             }
@@ -304,29 +310,31 @@ fn needs_version(flag: Flag, variable: Option<&str>) -> FlagProblem {
     problem(flag.as_str(), variable.unwrap_or_default(), &text)
 }
 
-fn read(flag: Flag, given: &[Option<String>]) -> Result<Value, FlagProblem> {
+fn parse_value(flag: Flag, given: &[Option<String>]) -> Result<Value, FlagProblem> {
     let mut texts = Vec::new();
     for text in given {
         let hidden = || problem(flag.as_str(), "", "cannot be known: its value comes from elsewhere (valueFrom)");
         texts.push(text.as_deref().ok_or_else(hidden)?);
     }
     let last = texts.last().copied().unwrap_or_default();
-    let wrong = |why: &str| problem(flag.as_str(), last, &format!("is `{last}`: {why}"));
+    let invalid = |why: &str| problem(flag.as_str(), last, &format!("is `{last}`: {why}"));
     match flag.spec().kind {
         Kind::Bool => match last {
             // Go's strconv.ParseBool.
             "1" | "t" | "T" | "true" | "TRUE" | "True" => Ok(Value::Bool(true)),
             "0" | "f" | "F" | "false" | "FALSE" | "False" => Ok(Value::Bool(false)),
-            _ => Err(wrong("wanted true or false")),
+            _ => Err(invalid("wanted true or false")),
         },
-        Kind::Int => last.parse().map(Value::Int).map_err(|_| wrong("wanted a whole number")),
-        Kind::Duration => duration::parse(last).map(Value::Duration).map_err(wrong),
+        Kind::Int => last.parse().map(Value::Int).map_err(|_| invalid("wanted a whole number")),
+        Kind::Duration => duration::parse(last).map(Value::Duration).map_err(invalid),
         Kind::Text => Ok(Value::Text(last.to_owned())),
         Kind::Array => {
             Ok(Value::List(texts.iter().filter(|text| !text.is_empty()).map(|&text| text.to_owned()).collect()))
         }
         // One CSV record each time; an empty text is an empty list.
-        Kind::Slice if texts.iter().any(|text| text.contains('"')) => Err(wrong("quotes in a list are not read here")),
+        Kind::Slice if texts.iter().any(|text| text.contains('"')) => {
+            Err(invalid("quotes in a list are not read here"))
+        }
         Kind::Slice => {
             let parts = texts.iter().filter(|text| !text.is_empty()).flat_map(|text| text.split(','));
             Ok(Value::List(parts.map(str::to_owned).collect()))

@@ -5,7 +5,7 @@
 use jiff::Timestamp;
 use serde_json::{Map, Value};
 
-use super::Place;
+use super::LockLocation;
 use super::lock::{Entry, Format, Lock, LockError};
 use crate::mutant;
 
@@ -32,20 +32,20 @@ pub fn node_of(entry: &Entry) -> Option<&str> {
 
 /// Whether an entry is one of maint's.
 #[must_use]
-pub fn is_ours(entry: &Entry) -> bool {
+pub fn is_maint_entry(entry: &Entry) -> bool {
     owner_of(entry).is_some() || node_of(entry).is_some()
 }
 
 /// Whether an entry is that of a run: it names the record, or it has lost that and is called as those of the node are. A
 /// node has one run in flight.
 #[must_use]
-pub fn is_of(entry: &Entry, node: &str, maintenance: &str) -> bool {
+pub fn belongs_to_run(entry: &Entry, node: &str, maintenance: &str) -> bool {
     owner_of(entry).map_or_else(|| node_of(entry) == Some(node), |owner| owner == maintenance)
 }
 
 /// Why the lock cannot be taken now.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NotNow {
+pub enum AcquireError {
     /// Its value cannot be understood; it is never written over.
     #[error("kured's lock {0}")]
     Unreadable(#[from] LockError),
@@ -66,43 +66,48 @@ pub enum NotNow {
 ///
 /// # Errors
 /// If it cannot be understood.
-pub fn read(place: &Place) -> Result<Option<Lock>, LockError> {
-    place.text.as_deref().map(Lock::parse).transpose()
+pub fn read(location: &LockLocation) -> Result<Option<Lock>, LockError> {
+    location.text.as_deref().map(Lock::parse).transpose()
 }
 
 /// The value with which no kured can take the lock; none if it is so already.
 ///
 /// # Errors
 /// If it cannot be taken now.
-pub fn take(place: &Place, node: &str, maintenance: &str, now: Timestamp) -> Result<Option<String>, NotNow> {
-    let lock = read(place)?;
-    let ours = |lock: &Lock| lock.entries.iter().filter(|entry| is_of(entry, node, maintenance)).count();
-    if place.concurrency <= 1 {
+pub fn take(
+    location: &LockLocation,
+    node: &str,
+    maintenance: &str,
+    now: Timestamp,
+) -> Result<Option<String>, AcquireError> {
+    let lock = read(location)?;
+    let owned = |lock: &Lock| lock.entries.iter().filter(|entry| belongs_to_run(entry, node, maintenance)).count();
+    if location.concurrency <= 1 {
         return match lock {
             Some(lock) if lock.format == Format::Multi => {
-                Err(NotNow::Format { format: lock.format, concurrency: place.concurrency })
+                Err(AcquireError::Format { format: lock.format, concurrency: location.concurrency })
             }
-            Some(lock) if ours(&lock) > 0 => Ok(None),
+            Some(lock) if owned(&lock) > 0 => Ok(None),
             Some(lock) if lock.entries.is_empty() => Ok(Some(entry(node, maintenance, now, None).to_string())),
             Some(lock) => {
                 mutant!(OverwritesLock => return Ok(Some(entry(node, maintenance, now, None).to_string())));
-                Err(NotNow::HeldBy(lock.entries.first().map(|one| one.node_id.clone()).unwrap_or_default()))
+                Err(AcquireError::HeldBy(lock.entries.first().map(|one| one.node_id.clone()).unwrap_or_default()))
             }
             None => Ok(Some(entry(node, maintenance, now, None).to_string())),
         };
     }
     let lock = lock.unwrap_or(Lock {
         format: Format::Multi,
-        max_owners: i64::try_from(place.concurrency).ok(),
+        max_owners: i64::try_from(location.concurrency).ok(),
         entries: Vec::new(),
         other: Map::new(),
     });
     if lock.format == Format::Single {
-        return Err(NotNow::Format { format: lock.format, concurrency: place.concurrency });
+        return Err(AcquireError::Format { format: lock.format, concurrency: location.concurrency });
     }
     // kured counts entries, expired ones too until the list is full: with as many of ours as there are slots none is
     // ever free, whoever of the others leaves.
-    let missing = place.concurrency.saturating_sub(ours(&lock));
+    let missing = location.concurrency.saturating_sub(owned(&lock));
     if missing == 0 {
         return Ok(None);
     }
@@ -116,12 +121,12 @@ pub fn take(place: &Place, node: &str, maintenance: &str, now: Timestamp) -> Res
 
 /// Whether no kured can take the lock, thanks to our entries.
 #[must_use]
-pub fn is_taken(place: &Place, node: &str, maintenance: &str) -> bool {
-    let Ok(Some(lock)) = read(place) else { return false };
-    let ours = lock.entries.iter().filter(|entry| is_of(entry, node, maintenance)).count();
+pub fn is_taken(location: &LockLocation, node: &str, maintenance: &str) -> bool {
+    let Ok(Some(lock)) = read(location) else { return false };
+    let owned = lock.entries.iter().filter(|entry| belongs_to_run(entry, node, maintenance)).count();
     match lock.format {
-        Format::Single => ours > 0 && place.concurrency <= 1,
-        Format::Multi => ours >= place.concurrency,
+        Format::Single => owned > 0 && location.concurrency <= 1,
+        Format::Multi => owned >= location.concurrency,
     }
 }
 
@@ -130,10 +135,10 @@ pub fn is_taken(place: &Place, node: &str, maintenance: &str) -> bool {
 ///
 /// # Errors
 /// If it cannot be understood.
-pub fn release(place: &Place, node: &str, maintenance: &str) -> Result<(bool, Option<String>), LockError> {
-    let Some(mut lock) = read(place)? else { return Ok((false, None)) };
+pub fn release(location: &LockLocation, node: &str, maintenance: &str) -> Result<(bool, Option<String>), LockError> {
+    let Some(mut lock) = read(location)? else { return Ok((false, None)) };
     let before = lock.entries.len();
-    lock.entries.retain(|entry| !is_of(entry, node, maintenance));
+    lock.entries.retain(|entry| !belongs_to_run(entry, node, maintenance));
     let text = lock.to_text();
     Ok((lock.entries.len() != before, (!text.is_empty()).then_some(text)))
 }
@@ -142,8 +147,8 @@ pub fn release(place: &Place, node: &str, maintenance: &str) -> Result<(bool, Op
 ///
 /// # Errors
 /// If it cannot be understood.
-pub fn keep_cordon(place: &Place, node: &str) -> Result<Option<String>, LockError> {
-    let Some(mut lock) = read(place)? else { return Ok(None) };
+pub fn keep_cordon(location: &LockLocation, node: &str) -> Result<Option<String>, LockError> {
+    let Some(mut lock) = read(location)? else { return Ok(None) };
     let mut changed = false;
     for entry in lock.entries.iter_mut().filter(|entry| entry.node_id == node) {
         changed |= entry.unschedulable != Some(true);
@@ -167,7 +172,7 @@ fn entry(node: &str, maintenance: &str, now: Timestamp, slot: Option<usize>) -> 
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::kured::place::testing::place;
+    use crate::kured::location::testing::lock_location;
 
     const NODE: &str =
         r#"{"nodeID":"worker1","metadata":{"unschedulable":false},"created":"2026-11-30T00:00:00Z","TTL":0}"#;
@@ -177,18 +182,19 @@ mod tests {
     }
 
     #[test]
-    fn a_free_lock_is_taken_in_the_format_that_kured_reads_and_given_back() {
+    fn acquires_and_releases_a_free_lock() {
         for (concurrency, free, released) in [
             (1, None, None),
             (2, None, Some(r#"{"locks":[],"maxOwners":2}"#)),
             (2, Some(r#"{"maxOwners":2,"locks":[]}"#), Some(r#"{"locks":[],"maxOwners":2}"#)),
         ] {
-            let taken = take(&place(free, concurrency), "worker2", "u-1", now()).expect("free").expect("a change");
-            let held = place(Some(&taken), concurrency);
+            let taken =
+                take(&lock_location(free, concurrency), "worker2", "u-1", now()).expect("free").expect("a change");
+            let held = lock_location(Some(&taken), concurrency);
             let lock = Lock::parse(&taken).expect("a lock");
             assert_eq!(lock.entries.len(), concurrency);
             assert_eq!(lock.format == Format::Multi, concurrency > 1);
-            assert!(lock.entries.iter().all(|entry| owner_of(entry) == Some("u-1") && !entry.expired(now())));
+            assert!(lock.entries.iter().all(|entry| owner_of(entry) == Some("u-1") && !entry.is_expired(now())));
             assert!(is_taken(&held, "worker2", "u-1") && !is_taken(&held, "worker2", "u-2"));
             assert_eq!(take(&held, "worker2", "u-1", now()), Ok(None));
             assert_eq!(release(&held, "worker2", "u-1"), Ok((true, released.map(str::to_owned))));
@@ -197,58 +203,62 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_ours_is_left_alone() {
+    fn leaves_other_holders_alone() {
         let multi = format!(r#"{{"maxOwners":2,"locks":[{NODE}]}}"#);
         let rows = [
-            ("held", place(Some(NODE), 1), "worker1 holds kured's lock"),
-            ("garbage", place(Some("worker1"), 1), "kured's lock is no JSON: expected value at line 1 column 1"),
+            ("held", lock_location(Some(NODE), 1), "worker1 holds kured's lock"),
+            (
+                "garbage",
+                lock_location(Some("worker1"), 1),
+                "kured's lock is no JSON: expected value at line 1 column 1",
+            ),
             (
                 "multi under 1",
-                place(Some(&multi), 1),
+                lock_location(Some(&multi), 1),
                 "kured's lock has the format of --concurrency 2 and more, and kured runs with 1",
             ),
             (
                 "single under 2",
-                place(Some(NODE), 2),
+                lock_location(Some(NODE), 2),
                 "kured's lock has the format of --concurrency 1, and kured runs with 2",
             ),
         ];
-        for (row, place, wanted) in rows {
-            assert_eq!(take(&place, "worker2", "u-1", now()).expect_err(row).to_string(), wanted, "{row}");
-            assert!(!is_taken(&place, "worker2", "u-1"), "{row}");
+        for (row, location, expected) in rows {
+            assert_eq!(take(&location, "worker2", "u-1", now()).expect_err(row).to_string(), expected, "{row}");
+            assert!(!is_taken(&location, "worker2", "u-1"), "{row}");
         }
         // A node that holds one of two slots keeps it; no slot is left, and none is when it leaves.
-        let taken = take(&place(Some(&multi), 2), "worker2", "u-1", now()).expect("a slot").expect("a change");
+        let taken = take(&lock_location(Some(&multi), 2), "worker2", "u-1", now()).expect("a slot").expect("a change");
         let lock = Lock::parse(&taken).expect("a lock");
         assert_eq!(lock.entries.iter().filter(|entry| owner_of(entry).is_some()).count(), 2);
         assert_eq!(lock.entries[0].node_id, "worker1");
     }
 
     #[test]
-    fn what_a_kured_wrote_anew_is_ours_by_its_name() {
+    fn recognizes_rewritten_entries_by_name() {
         let stripped = r#"{"maxOwners":2,"locks":[
             {"nodeID":"maint:worker2:0","metadata":{"unschedulable":true},"created":"2026-11-30T00:00:00Z","TTL":0},
             {"nodeID":"maint:worker2:1","metadata":{"unschedulable":true},"created":"2026-11-30T00:00:00Z","TTL":0}]}"#;
-        let held = place(Some(stripped), 2);
+        let held = lock_location(Some(stripped), 2);
         assert!(is_taken(&held, "worker2", "u-1") && !is_taken(&held, "worker3", "u-1"));
         assert_eq!(take(&held, "worker2", "u-1", now()), Ok(None));
         assert_eq!(release(&held, "worker2", "u-1"), Ok((true, Some(r#"{"locks":[],"maxOwners":2}"#.to_owned()))));
         assert_eq!(release(&held, "worker3", "u-1").map(|(changed, _)| changed), Ok(false));
         let entries = Lock::parse(stripped).expect("a lock").entries;
-        assert!(entries.iter().all(|entry| is_ours(entry) && node_of(entry) == Some("worker2")));
+        assert!(entries.iter().all(|entry| is_maint_entry(entry) && node_of(entry) == Some("worker2")));
         for name in ["worker2", "manual", "maint:", "maintenance"] {
             let other = Entry { node_id: name.to_owned(), ..entries[0].clone() };
-            assert!(!is_ours(&other), "{name}");
+            assert!(!is_maint_entry(&other), "{name}");
         }
     }
 
     #[test]
     fn the_cordon_is_kept_in_every_entry_of_the_node() {
         let multi = format!(r#"{{"locks":[{NODE},{NODE}],"maxOwners":2}}"#);
-        let text = keep_cordon(&place(Some(&multi), 2), "worker1").expect("a lock").expect("a change");
+        let text = keep_cordon(&lock_location(Some(&multi), 2), "worker1").expect("a lock").expect("a change");
         assert_eq!(text.matches(r#""unschedulable":true"#).count(), 2);
-        assert_eq!(keep_cordon(&place(Some(&text), 2), "worker1"), Ok(None));
-        assert_eq!(keep_cordon(&place(Some(NODE), 1), "worker3"), Ok(None));
-        assert_eq!(keep_cordon(&place(None, 1), "worker1"), Ok(None));
+        assert_eq!(keep_cordon(&lock_location(Some(&text), 2), "worker1"), Ok(None));
+        assert_eq!(keep_cordon(&lock_location(Some(NODE), 1), "worker3"), Ok(None));
+        assert_eq!(keep_cordon(&lock_location(None, 1), "worker1"), Ok(None));
     }
 }

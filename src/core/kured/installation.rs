@@ -1,7 +1,7 @@
 //! kured as it is installed: each DaemonSet that runs it, with its pods.
 
 use super::flags::Flags;
-use super::place::{container_of, kured_container};
+use super::location::{container_of, kured_container};
 use crate::facts::{DaemonSet, KuredPod};
 
 /// One DaemonSet that runs kured.

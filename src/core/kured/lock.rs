@@ -72,7 +72,7 @@ pub enum LockError {
     },
     /// A field has another type or form than kured's own reader accepts.
     #[error("{path} is `{found}`, wanted {wanted}")]
-    Wrong {
+    Invalid {
         /// Path of the field.
         path: String,
         /// What was there, shortened.
@@ -91,7 +91,7 @@ impl Entry {
     ///
     /// An expired entry does not make its node safe: the node can still be half-way through its reboot.
     #[must_use]
-    pub fn expired(&self, now: Timestamp) -> bool {
+    pub fn is_expired(&self, now: Timestamp) -> bool {
         let Some(ttl) = self.ttl_ns.filter(|ttl| *ttl > 0) else { return false };
         self.created.is_none_or(|created| now.as_nanosecond() - created.as_nanosecond() >= i128::from(ttl))
     }
@@ -123,22 +123,24 @@ impl Lock {
     /// If it is no JSON, mixes the formats, or a field that kured reads is missing or of another type.
     pub fn parse(text: &str) -> Result<Self, LockError> {
         let value: Value = serde_json::from_str(text).map_err(|error| LockError::Json(error.to_string()))?;
-        let Value::Object(mut map) = value else { return Err(wrong("the lock", &value, "an object")) };
+        let Value::Object(mut map) = value else { return Err(invalid("the lock", &value, "an object")) };
         let multi = map.contains_key("locks") || map.contains_key("maxOwners");
         if !multi {
-            let entries = vec![entry("", map)?];
+            let entries = vec![parse_entry("", map)?];
             return Ok(Self { format: Format::Single, max_owners: None, entries, other: Map::new() });
         }
         if map.contains_key("nodeID") {
             return Err(LockError::BothFormats);
         }
-        let max_owners = whole_number("", "maxOwners", map.remove("maxOwners"))?;
+        let max_owners = parse_integer("", "maxOwners", map.remove("maxOwners"))?;
         // `null` would be an empty list to kured's reader. Nobody writes it, so it is rather a broken edit.
         let entries = match map.remove("locks") {
-            Some(Value::Array(list)) => {
-                list.into_iter().enumerate().map(|(index, value)| listed(index, value)).collect::<Result<_, _>>()?
-            }
-            Some(other) => return Err(wrong("locks", &other, "a list")),
+            Some(Value::Array(list)) => list
+                .into_iter()
+                .enumerate()
+                .map(|(index, value)| parse_list_entry(index, value))
+                .collect::<Result<_, _>>()?,
+            Some(other) => return Err(invalid("locks", &other, "a list")),
             None => return Err(LockError::Missing { path: "locks".to_owned() }),
         };
         Ok(Self { format: Format::Multi, max_owners, entries, other: map })
@@ -165,22 +167,22 @@ impl Lock {
     /// Whether kured on this node would find that it holds the lock: an unexpired entry names it.
     #[must_use]
     pub fn is_held_by(&self, node: &str, now: Timestamp) -> bool {
-        self.entries.iter().any(|entry| entry.node_id == node && !entry.expired(now))
+        self.entries.iter().any(|entry| entry.node_id == node && !entry.is_expired(now))
     }
 }
 
-fn listed(index: usize, value: Value) -> Result<Entry, LockError> {
+fn parse_list_entry(index: usize, value: Value) -> Result<Entry, LockError> {
     let path = format!("locks[{index}]");
     match value {
-        Value::Object(map) => entry(&format!("{path}."), map),
-        other => Err(wrong(&path, &other, "an object")),
+        Value::Object(map) => parse_entry(&format!("{path}."), map),
+        other => Err(invalid(&path, &other, "an object")),
     }
 }
 
-fn entry(prefix: &str, mut map: Map<String, Value>) -> Result<Entry, LockError> {
+fn parse_entry(prefix: &str, mut map: Map<String, Value>) -> Result<Entry, LockError> {
     let node_id = match map.remove("nodeID") {
         Some(Value::String(name)) if !name.is_empty() => name,
-        Some(other) => return Err(wrong(&format!("{prefix}nodeID"), &other, "a node's name")),
+        Some(other) => return Err(invalid(&format!("{prefix}nodeID"), &other, "a node's name")),
         None => return Err(LockError::Missing { path: format!("{prefix}nodeID") }),
     };
     let (unschedulable, other_metadata) = match map.remove("metadata") {
@@ -188,33 +190,33 @@ fn entry(prefix: &str, mut map: Map<String, Value>) -> Result<Entry, LockError> 
         Some(Value::Object(mut metadata)) => match metadata.remove("unschedulable") {
             None | Some(Value::Null) => (None, Some(metadata)),
             Some(Value::Bool(flag)) => (Some(flag), Some(metadata)),
-            Some(other) => return Err(wrong(&format!("{prefix}metadata.unschedulable"), &other, "true or false")),
+            Some(other) => return Err(invalid(&format!("{prefix}metadata.unschedulable"), &other, "true or false")),
         },
-        Some(other) => return Err(wrong(&format!("{prefix}metadata"), &other, "an object")),
+        Some(other) => return Err(invalid(&format!("{prefix}metadata"), &other, "an object")),
     };
     let created = match map.remove("created") {
         None | Some(Value::Null) => None,
         Some(value) => {
             let time = value.as_str().and_then(|text| text.parse().ok());
-            Some(time.ok_or_else(|| wrong(&format!("{prefix}created"), &value, "a time like 2026-01-31T23:59:59Z"))?)
+            Some(time.ok_or_else(|| invalid(&format!("{prefix}created"), &value, "a time like 2026-01-31T23:59:59Z"))?)
         }
     };
-    let ttl_ns = whole_number(prefix, "TTL", map.remove("TTL"))?;
+    let ttl_ns = parse_integer(prefix, "TTL", map.remove("TTL"))?;
     Ok(Entry { node_id, unschedulable, created, ttl_ns, other_metadata, other: map })
 }
 
-fn whole_number(prefix: &str, key: &str, value: Option<Value>) -> Result<Option<i64>, LockError> {
+fn parse_integer(prefix: &str, key: &str, value: Option<Value>) -> Result<Option<i64>, LockError> {
     match value {
         None | Some(Value::Null) => Ok(None),
         Some(value) => {
-            value.as_i64().map(Some).ok_or_else(|| wrong(&format!("{prefix}{key}"), &value, "a whole number"))
+            value.as_i64().map(Some).ok_or_else(|| invalid(&format!("{prefix}{key}"), &value, "a whole number"))
         }
     }
 }
 
-fn wrong(path: &str, found: &Value, wanted: &'static str) -> LockError {
+fn invalid(path: &str, found: &Value, expected: &'static str) -> LockError {
     let found = found.to_string().chars().take(60).collect();
-    LockError::Wrong { path: path.to_owned(), found, wanted }
+    LockError::Invalid { path: path.to_owned(), found, wanted: expected }
 }
 
 #[cfg(test)]
@@ -229,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn both_formats_are_read_and_written_back_with_what_is_unknown() {
+    fn round_trips_both_formats_with_unknown_fields() {
         let single =
             r#"{"nodeID":"worker1","metadata":{"unschedulable":false},"created":"2026-11-30T00:00:00.5Z","TTL":0}"#;
         let rows = [
@@ -270,7 +272,7 @@ mod tests {
     }
 
     #[test]
-    fn garbage_is_a_typed_error() {
+    fn rejects_malformed_locks() {
         let rows = [
             ("S12: no JSON", "held by worker1", "is no JSON: expected value at line 1 column 1"),
             ("empty", "", "is no JSON: EOF while parsing a value at line 1 column 0"),
@@ -326,7 +328,7 @@ mod tests {
             let mut lock = Lock::parse(r#"{"nodeID":"a"}"#).expect("a lock");
             lock.entries[0].ttl_ns = ttl_ns;
             lock.entries[0].created = created;
-            assert_eq!(lock.entries[0].expired(now), expired, "{row}");
+            assert_eq!(lock.entries[0].is_expired(now), expired, "{row}");
             assert_eq!(lock.is_held_by("a", now), !expired, "{row}");
             assert!(!lock.is_held_by("b", now), "{row}");
         }

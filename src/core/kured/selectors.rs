@@ -1,6 +1,6 @@
 //! Where kured's pods are: only the DaemonSets that run it tell.
 
-use super::place::kured_container;
+use super::location::kured_container;
 use crate::facts::{DaemonSet, FailureKind, Listed, PodSelector};
 
 /// The selectors of all DaemonSets that run kured, each once.

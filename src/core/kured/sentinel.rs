@@ -12,7 +12,7 @@ const READS_IN_CONTAINER: Version = Version::of(1, 15, 0);
 
 /// Why maint cannot create a sentinel that kured would see.
 #[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
-pub enum NoSentinel {
+pub enum SentinelError {
     /// kured runs a command instead.
     #[error(
         "kured runs the command `{0}` (--reboot-sentinel-command) and reads no sentinel file: make that command request a \
@@ -31,12 +31,12 @@ pub enum NoSentinel {
 }
 
 /// The host path of the sentinel that this container reads.
-pub fn sentinel_of(container: &Container) -> Result<String, NoSentinel> {
+pub fn sentinel_of(container: &Container) -> Result<String, SentinelError> {
     let flags = Flags::of(container, None);
-    let flag = |flag| flags.text(flag).map_err(|problem| NoSentinel::Unreadable(problem.to_string()));
+    let flag = |flag| flags.text(flag).map_err(|problem| SentinelError::Unreadable(problem.to_string()));
     let (path, command) = (flag(Flag::RebootSentinel)?, flag(Flag::RebootSentinelCommand)?);
     if !command.is_empty() {
-        return Err(NoSentinel::Command(command));
+        return Err(SentinelError::Command(command));
     }
     let file = in_container(&path);
     let covering = container
@@ -48,7 +48,7 @@ pub fn sentinel_of(container: &Container) -> Result<String, NoSentinel> {
         // An image without a version works without a mount only if it is an old release.
         (Err(_), None) => return Ok(path),
         (_, Some((Mount { host_path: Some(host), .. }, rest))) => [segments(host).as_slice(), rest].concat(),
-        _ => return Err(NoSentinel::NotMounted(path)),
+        _ => return Err(SentinelError::NotMounted(path)),
     };
     Ok(format!("/{}", on_host.join("/")))
 }
@@ -101,7 +101,7 @@ mod tests {
                 ],
             });
             let containers = Container::list(&Fields::root("Pod", &spec).unwrap()).unwrap();
-            let expected = expected.map(str::to_owned).ok_or(NoSentinel::NotMounted(path.to_owned()));
+            let expected = expected.map(str::to_owned).ok_or(SentinelError::NotMounted(path.to_owned()));
             assert_eq!(sentinel_of(&containers[0]), expected, "{row}");
         }
     }

@@ -23,7 +23,7 @@ impl Version {
     /// The first with `--concurrency` (kured#660).
     pub const MULTI: Self = Self::of(1, 14, 0);
     /// The newest whose source was read; later ones may differ.
-    pub const NEWEST_READ: Self = Self::of(1, 23, 0);
+    pub const LATEST_SUPPORTED: Self = Self::of(1, 23, 0);
 
     /// A version.
     #[must_use]
@@ -33,7 +33,7 @@ impl Version {
 
     /// 1.13.0 to 1.13.2 take the lock before they ask: a node that is told no keeps it (kured#792, #819).
     #[must_use]
-    pub fn locks_before_it_asks(self) -> bool {
+    pub fn locks_before_query(self) -> bool {
         (self.major, self.minor) == (1, 13)
     }
 
@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_release_number_is_told_from_everything_else() {
+    fn parses_only_release_tags() {
         let rows: [(&str, Result<&str, &str>); 12] = [
             ("ghcr.io/kubereboot/kured:1.23.0", Ok("1.23.0")),
             ("docker.io/weaveworks/kured:1.9.2", Ok("1.9.2")),
@@ -113,8 +113,8 @@ mod tests {
             ("kured:1.20.0.1", Err("no release number")),
             ("", Err("it has no tag")),
         ];
-        for (image, wanted) in rows {
-            match (of_image(image), wanted) {
+        for (image, expected) in rows {
+            match (of_image(image), expected) {
                 (Ok(found), Ok(version)) => assert_eq!(found.to_string(), version, "{image}"),
                 (Err(error), Err(part)) => assert!(error.to_string().contains(part), "{image}: {error}"),
                 (found, _) => panic!("{image}: {found:?}"),
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn what_differs_between_versions() {
+    fn detects_version_specific_behavior() {
         let rows = [
             ((1, 12, 2), (false, false)),
             ((1, 13, 0), (true, false)),
@@ -133,9 +133,9 @@ mod tests {
             ((1, 16, 2), (false, false)),
             ((1, 23, 0), (false, false)),
         ];
-        for ((major, minor, patch), wanted) in rows {
+        for ((major, minor, patch), expected) in rows {
             let version = Version::of(major, minor, patch);
-            assert_eq!((version.locks_before_it_asks(), version.multi_always_uncordons()), wanted, "{version}");
+            assert_eq!((version.locks_before_query(), version.multi_always_uncordons()), expected, "{version}");
         }
     }
 }

@@ -24,7 +24,7 @@ pub struct Window {
     start: Time,
     end: Time,
     zone: TimeZone,
-    told: String,
+    description: String,
 }
 
 impl Window {
@@ -33,20 +33,20 @@ impl Window {
     /// # Errors
     /// Which flag cannot be read; kured itself does not start with such a one.
     pub fn of(flags: &Flags) -> Result<Self, FlagProblem> {
-        let wrong = |flag: Flag, value: &str, wanted: &str| FlagProblem {
+        let invalid = |flag: Flag, value: &str, expected: &str| FlagProblem {
             flag: flag.as_str().to_owned(),
             value: value.to_owned(),
-            problem: format!("is `{value}`: wanted {wanted}; kured does not start with it"),
+            problem: format!("is `{value}`: wanted {expected}; kured does not start with it"),
         };
         let mut days = BTreeSet::new();
         for text in flags.list(Flag::RebootDays)?.iter().filter(|text| !text.is_empty()) {
             let day = weekday(text)
-                .ok_or_else(|| wrong(Flag::RebootDays, text, "days such as mon, or 0 to 6 from Sunday"))?;
+                .ok_or_else(|| invalid(Flag::RebootDays, text, "days such as mon, or 0 to 6 from Sunday"))?;
             days.insert(day.to_sunday_zero_offset());
         }
         let at = |flag: Flag| -> Result<Time, FlagProblem> {
             let text = flags.text(flag)?;
-            time(&text).ok_or_else(|| wrong(flag, &text, "a time such as 22:00"))
+            time(&text).ok_or_else(|| invalid(flag, &text, "a time such as 22:00"))
         };
         let (start, end) = (at(Flag::StartTime)?, at(Flag::EndTime)?);
         let name = flags.text(Flag::TimeZone)?;
@@ -56,28 +56,32 @@ impl Window {
             "Local" => None,
             name => TimeZone::get(name).ok(),
         };
-        let zone = zone.ok_or_else(|| wrong(Flag::TimeZone, &name, "a zone such as Europe/Berlin"))?;
-        let days_told = flags.shown(Flag::RebootDays);
-        let told = format!("{days_told} {} to {} {name}", flags.shown(Flag::StartTime), flags.shown(Flag::EndTime));
-        Ok(Self { days, start, end, zone, told })
+        let zone = zone.ok_or_else(|| invalid(Flag::TimeZone, &name, "a zone such as Europe/Berlin"))?;
+        let days_text = flags.format_value(Flag::RebootDays);
+        let description = format!(
+            "{days_text} {} to {} {name}",
+            flags.format_value(Flag::StartTime),
+            flags.format_value(Flag::EndTime)
+        );
+        Ok(Self { days, start, end, zone, description })
     }
 
     /// Its flags, for people.
     #[must_use]
-    pub fn told(&self) -> &str {
-        &self.told
+    pub fn description(&self) -> &str {
+        &self.description
     }
 
     /// Whether kured would act now, were it asked.
     #[must_use]
     pub fn is_open(&self, now: Timestamp) -> bool {
-        self.closes(now).is_some()
+        self.closes_at(now).is_some()
     }
 
     /// The first instant that is no longer in the present opening; none while it is closed. An opening that does not
     /// end within eight days ends there.
     #[must_use]
-    pub fn closes(&self, now: Timestamp) -> Option<Timestamp> {
+    pub fn closes_at(&self, now: Timestamp) -> Option<Timestamp> {
         let mut spans = self.spans(now).into_iter();
         let mut end = spans.by_ref().find(|(from, to)| *from <= now && now < *to)?.1;
         for (from, to) in spans {
@@ -91,13 +95,13 @@ impl Window {
 
     /// When it opens next; now while it is open, none if it never does.
     #[must_use]
-    pub fn next_opening(&self, now: Timestamp) -> Option<Timestamp> {
+    pub fn opens_at(&self, now: Timestamp) -> Option<Timestamp> {
         self.spans(now).into_iter().find(|(_, to)| now < *to).map(|(from, _)| from.max(now))
     }
 
     /// What the days list means at midnight, where it is not what it looks like.
     #[must_use]
-    pub fn midnight_mistake(&self) -> Option<String> {
+    pub fn midnight_warning(&self) -> Option<String> {
         if self.start <= self.end || self.days.is_empty() || self.days.len() == 7 {
             return None;
         }
@@ -105,7 +109,7 @@ impl Window {
         Some(format!(
             "kured asks for today's weekday: {} opens on the named days from 00:00 to {end} and from {start} to 24:00, not on \
              the mornings after them",
-            self.told
+            self.description
         ))
     }
 
@@ -196,7 +200,7 @@ mod tests {
     use crate::facts::Container;
 
     fn window(words: &[&str]) -> Result<Window, FlagProblem> {
-        let args = words.iter().map(|word| (*word).to_owned()).collect();
+        let args = words.iter().map(|arg| (*arg).to_owned()).collect();
         let container = Container { image: "kured:1.23.0".into(), args, ..Container::default() };
         Window::of(&Flags::of(&container, None))
     }
@@ -208,7 +212,7 @@ mod tests {
     const FRIDAY_NIGHT: &[&str] = &["--reboot-days=fri", "--start-time=22:00", "--end-time=04:00"];
 
     #[test]
-    fn kured_reads_its_window_so() {
+    fn evaluates_the_window_like_kured() {
         // 2026-11-27 is a Friday.
         let rows: [(&str, &[&str], &str, bool); 16] = [
             ("no window", &[], "2026-11-27T12:00:00Z", true),
@@ -228,13 +232,13 @@ mod tests {
             ("no day is never", &["--reboot-days="], "2026-11-27T12:00:00Z", false),
             ("half a day", &["--start-time=03:00pm", "--end-time=11pm"], "2026-11-27T16:00:00Z", true),
         ];
-        for (row, words, now, wanted) in rows {
-            assert_eq!(window(words).expect(row).is_open(at(now)), wanted, "{row}");
+        for (row, args, now, expected) in rows {
+            assert_eq!(window(args).expect(row).is_open(at(now)), expected, "{row}");
         }
     }
 
     #[test]
-    fn the_next_opening_and_the_end_of_this_one() {
+    fn computes_next_open_and_close() {
         // Name, flags, now, next opening, end of the present one.
         let rows: [(&str, &[&str], &str, Option<&str>, Option<&str>); 7] = [
             ("before", &["--start-time=22:00"], "2026-11-27T12:00:00Z", Some("2026-11-27T22:00:00Z"), None),
@@ -269,30 +273,30 @@ mod tests {
                 None,
             ),
         ];
-        for (row, words, now, opening, end) in rows {
-            let window = window(words).expect(row);
-            assert_eq!(window.next_opening(at(now)), opening.map(at), "{row}");
-            assert_eq!(window.closes(at(now)), end.map(at), "{row}");
+        for (row, args, now, opening, end) in rows {
+            let window = window(args).expect(row);
+            assert_eq!(window.opens_at(at(now)), opening.map(at), "{row}");
+            assert_eq!(window.closes_at(at(now)), end.map(at), "{row}");
         }
         // The default never closes for good: each day's last second ends where the next day begins.
         let always = window(&[]).expect("a window");
-        assert!(always.closes(at("2026-11-27T12:00:00Z")).expect("open") > at("2026-12-04T00:00:00Z"));
+        assert!(always.closes_at(at("2026-11-27T12:00:00Z")).expect("open") > at("2026-12-04T00:00:00Z"));
     }
 
     #[test]
-    fn the_mistake_at_midnight_is_named_where_it_matters() {
+    fn warns_about_windows_that_cross_midnight() {
         assert!(
-            window(FRIDAY_NIGHT).expect("a window").midnight_mistake().expect("one").contains("fri 22:00 to 04:00 UTC")
+            window(FRIDAY_NIGHT).expect("a window").midnight_warning().expect("one").contains("fri 22:00 to 04:00 UTC")
         );
-        for words in
+        for args in
             [&["--start-time=22:00", "--end-time=04:00"] as &[&str], &["--reboot-days=fri"], &["--reboot-days="]]
         {
-            assert_eq!(window(words).expect("a window").midnight_mistake(), None, "{words:?}");
+            assert_eq!(window(args).expect("a window").midnight_warning(), None, "{args:?}");
         }
     }
 
     #[test]
-    fn what_kured_cannot_read_is_named() {
+    fn reports_invalid_flags() {
         let rows: [(&str, &str); 9] = [
             ("--reboot-days=weekend", "--reboot-days is `weekend`: wanted days such as mon"),
             ("--reboot-days=7", "--reboot-days is `7`"),
@@ -304,9 +308,9 @@ mod tests {
             ("--time-zone=Local", "--time-zone is `Local`"),
             ("--time-zone=Europe/Nowhere", "--time-zone is `Europe/Nowhere`: wanted a zone"),
         ];
-        for (word, wanted) in rows {
-            let error = window(&[word]).expect_err(word).to_string();
-            assert!(error.starts_with(wanted), "{word}: {error}");
+        for (arg, expected) in rows {
+            let error = window(&[arg]).expect_err(arg).to_string();
+            assert!(error.starts_with(expected), "{arg}: {error}");
         }
     }
 }

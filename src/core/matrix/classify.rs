@@ -13,7 +13,7 @@ use super::{CellVerdict, Readiness};
 
 /// How a request to an API server ended.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Answer {
+pub enum ProbeResult {
     /// It answered.
     Response(Response),
     /// It did not answer within so many seconds.
@@ -54,10 +54,10 @@ pub struct Response {
 }
 
 /// A verdict and what to tell people.
-pub type Judged = (CellVerdict, String);
+pub type CellResult = (CellVerdict, String);
 
 /// What a forbidden probe needs.
-const RIGHT: &str = "the probe needs the right to `get` `nodes/proxy`";
+const REQUIRED_PERMISSION: &str = "the probe needs the right to `get` `nodes/proxy`";
 
 /// The parts of a `Status` that are read.
 #[derive(Debug, Default, Deserialize)]
@@ -86,7 +86,7 @@ impl Response {
     }
 
     /// `HTTP 503: text`, for people.
-    fn shown(&self) -> String {
+    fn summary(&self) -> String {
         let text = self.text();
         if text.is_empty() { format!("HTTP {}", self.status) } else { format!("HTTP {}: {text}", self.status) }
     }
@@ -96,9 +96,9 @@ impl Response {
 #[must_use]
 pub fn one_line(text: &str) -> String {
     const LIMIT: usize = 300;
-    let words = text.split_whitespace().collect::<Vec<_>>().join(" ");
-    let mut line: String = words.chars().filter(|letter| !letter.is_control()).take(LIMIT).collect();
-    if words.chars().count() > LIMIT {
+    let collapsed = text.split_whitespace().collect::<Vec<_>>().join(" ");
+    let mut line: String = collapsed.chars().filter(|character| !character.is_control()).take(LIMIT).collect();
+    if collapsed.chars().count() > LIMIT {
         line.push_str("...");
     }
     line
@@ -106,9 +106,9 @@ pub fn one_line(text: &str) -> String {
 
 /// Judges the answer to the upgrade request for a path that the kubelet does not serve.
 #[must_use]
-pub fn fresh_dial(answer: &Answer, server: &Readiness) -> Judged {
-    let response = match answer {
-        Answer::Response(response) => response,
+pub fn fresh_dial(result: &ProbeResult, server: &Readiness) -> CellResult {
+    let response = match result {
+        ProbeResult::Response(response) => response,
         other => return without_response(other, server),
     };
     if !response.http_1_1 {
@@ -117,116 +117,116 @@ pub fn fresh_dial(answer: &Answer, server: &Readiness) -> Judged {
     match response.status {
         101 | 200..=299 => unknown(format!(
             "Upgrade header lost on the way, an old connection may have answered ({})",
-            response.shown()
+            response.summary()
         )),
-        _ if response.audit_id => dialled_by_server(response),
+        _ if response.audit_id => classify_server_response(response),
         404 if response.is_plain_text() => {
             (CellVerdict::Green, "the kubelet answered over a fresh connection".to_owned())
         }
         401 | 403 => (
             CellVerdict::Unhealthy,
-            format!("the path is whole, but the kubelet refuses this API server ({})", response.shown()),
+            format!("the path is whole, but the kubelet refuses this API server ({})", response.summary()),
         ),
-        _ => unknown(format!("an answer that is neither the API server's nor a kubelet's ({})", response.shown())),
+        _ => unknown(format!("an answer that is neither the API server's nor a kubelet's ({})", response.summary())),
     }
 }
 
 /// An answer to the upgrade request that the API server itself gave: the dial failed, or was never tried.
-fn dialled_by_server(response: &Response) -> Judged {
-    let shown = response.shown();
+fn classify_server_response(response: &Response) -> CellResult {
+    let summary = response.summary();
     match response.status {
         // A kubelet answer below 400 to the path. It does not serve the path, so this is not expected; but a kubelet
         // answered, over a fresh connection.
         500 if response.text().contains("invalid upgrade response") => {
-            (CellVerdict::Green, format!("the kubelet answered over a fresh connection ({shown})"))
+            (CellVerdict::Green, format!("the kubelet answered over a fresh connection ({summary})"))
         }
         // A fault of the Node object (no address to dial), not of the path; the cell is broken all the same.
         500 if response.text().contains("no preferred addresses found") => {
-            (CellVerdict::Broken, format!("the Node has no address that the API server would dial ({shown})"))
+            (CellVerdict::Broken, format!("the Node has no address that the API server would dial ({summary})"))
         }
         // 502: k3s before 1.22 passed its tunnel's answer on as it was.
-        500 | 502 | 503 | 504 => (CellVerdict::Broken, explained(response)),
-        _ => refused_by_server(response),
+        500 | 502 | 503 | 504 => (CellVerdict::Broken, explain_failure(response)),
+        _ => classify_rejection(response),
     }
 }
 
 /// Answers that mean the same for both reads: the API server did not even try.
-fn refused_by_server(response: &Response) -> Judged {
-    let shown = response.shown();
+fn classify_rejection(response: &Response) -> CellResult {
+    let summary = response.summary();
     match response.status {
         404 if response.status_object().is_some_and(|status| status.reason == "NotFound") => {
-            unknown(format!("this API server knows no such node ({shown})"))
+            unknown(format!("this API server knows no such node ({summary})"))
         }
-        401 => unknown(format!("this API server rejects our credentials ({shown})")),
+        401 => unknown(format!("this API server rejects our credentials ({summary})")),
         403 => unknown(format!(
-            "forbidden: {RIGHT}; newer Kubernetes may want `create` too, if it worked before an upgrade ({shown})"
+            "forbidden: {REQUIRED_PERMISSION}; newer Kubernetes may want `create` too, if it worked before an upgrade ({summary})"
         )),
-        429 => unknown(format!("throttled by this API server ({shown})")),
-        _ => unknown(format!("an answer that proves nothing ({shown})")),
+        429 => unknown(format!("throttled by this API server ({summary})")),
+        _ => unknown(format!("an answer that proves nothing ({summary})")),
     }
 }
 
 /// Judges the answer to the plain GET of the kubelet's `/healthz`.
 #[must_use]
-pub fn health(answer: &Answer, server: &Readiness) -> Judged {
-    let response = match answer {
-        Answer::Response(response) => response,
+pub fn health(result: &ProbeResult, server: &Readiness) -> CellResult {
+    let response = match result {
+        ProbeResult::Response(response) => response,
         other => return without_response(other, server),
     };
     let from_server = response.status_object().is_some();
-    let shown = response.shown();
+    let summary = response.summary();
     match response.status {
         200 if response.body.trim() == "ok" => (CellVerdict::Green, "healthz says ok".to_owned()),
-        200..=299 => unknown(format!("healthz answers without saying ok ({shown})")),
+        200..=299 => unknown(format!("healthz answers without saying ok ({summary})")),
         500 if !from_server && !failing_checks(&response.body).is_empty() => (
             CellVerdict::Unhealthy,
             format!("the kubelet is not healthy: {} failing", failing_checks(&response.body).join(", ")),
         ),
         401 | 403 if !from_server && response.is_plain_text() => {
-            (CellVerdict::Unhealthy, format!("the kubelet refuses this API server ({shown})"))
+            (CellVerdict::Unhealthy, format!("the kubelet refuses this API server ({summary})"))
         }
         // A transport failure, as the API server reports it; k3s before 1.22 passed its tunnel's text on.
-        500 | 502..=504 if from_server => (CellVerdict::Broken, explained(response)),
-        502 | 503 if response.audit_id => (CellVerdict::Broken, explained(response)),
-        500 | 502..=504 => unknown(format!("an answer that is neither the API server's nor a kubelet's ({shown})")),
-        _ => refused_by_server(response),
+        500 | 502..=504 if from_server => (CellVerdict::Broken, explain_failure(response)),
+        502 | 503 if response.audit_id => (CellVerdict::Broken, explain_failure(response)),
+        500 | 502..=504 => unknown(format!("an answer that is neither the API server's nor a kubelet's ({summary})")),
+        _ => classify_rejection(response),
     }
 }
 
 /// Judges the answer to a request for a pod's log. That no old connection carried it is for [`super::pace`] to ensure.
 /// What the pod wrote is never shown.
 #[must_use]
-pub fn pod_log(answer: &Answer, server: &Readiness) -> Judged {
-    let response = match answer {
-        Answer::Response(response) => response,
+pub fn pod_log(result: &ProbeResult, server: &Readiness) -> CellResult {
+    let response = match result {
+        ProbeResult::Response(response) => response,
         other => return without_response(other, server),
     };
-    let (text, shown) = (response.text(), response.shown());
+    let (text, summary) = (response.text(), response.summary());
     match response.status {
         200 if response.audit_id => (CellVerdict::Green, "the kubelet served a pod's log".to_owned()),
         status @ 200..=299 => unknown(format!("an answer that is no log from an API server (HTTP {status})")),
-        _ if !response.audit_id => unknown(format!("an answer that is not the API server's ({shown})")),
+        _ if !response.audit_id => unknown(format!("an answer that is not the API server's ({summary})")),
         // Go's client puts the request before what kept it from an answer.
-        500 | 502..=504 if text.contains("Get \"https://") => (CellVerdict::Broken, explained(response)),
-        500 if text.contains("no preferred addresses found") => dialled_by_server(response),
+        500 | 502..=504 if text.contains("Get \"https://") => (CellVerdict::Broken, explain_failure(response)),
+        500 if text.contains("no preferred addresses found") => classify_server_response(response),
         // The API server ends a kubelet's error with what was asked for.
         401 | 403 if text.contains("( pods/log ") => {
-            (CellVerdict::Unhealthy, format!("the kubelet refuses this API server ({shown})"))
+            (CellVerdict::Unhealthy, format!("the kubelet refuses this API server ({summary})"))
         }
         403 => {
-            unknown(format!("forbidden: the probe needs the right to `get` `pods/log`, see deploy/pod-log ({shown})"))
+            unknown(format!("forbidden: the probe needs the right to `get` `pods/log`, see deploy/pod-log ({summary})"))
         }
-        400 | 404 => unknown(format!("the pod is gone, or its container does not run ({shown})")),
-        _ => refused_by_server(response),
+        400 | 404 => unknown(format!("the pod is gone, or its container does not run ({summary})")),
+        _ => classify_rejection(response),
     }
 }
 
 /// Whether the API server says that it dialled in vain: then it has no connection to that kubelet.
 #[must_use]
-pub fn dial_failed(answer: &Answer) -> bool {
+pub fn dial_failed(result: &ProbeResult) -> bool {
     const SIGNS: [&str; 5] = ["while dialing", "dial tcp", "dialing proxy", "failed to find Session", "TLS handshake"];
-    let Answer::Response(response) = answer else { return false };
-    pod_log(answer, &Readiness::Ready).0 == CellVerdict::Broken && SIGNS.iter().any(|sign| response.body.contains(sign))
+    let ProbeResult::Response(response) = result else { return false };
+    pod_log(result, &Readiness::Ready).0 == CellVerdict::Broken && SIGNS.iter().any(|sign| response.body.contains(sign))
 }
 
 /// The names of failing checks in a verbose health answer: lines `[-]etcd failed: reason withheld`.
@@ -241,7 +241,7 @@ pub fn failing_checks(body: &str) -> Vec<String> {
 }
 
 /// What a transport failure's text means, where it is known, before the text itself.
-fn explained(response: &Response) -> String {
+fn explain_failure(response: &Response) -> String {
     let text = response.text();
     let has = |part: &str| text.contains(part);
     let meaning = if has("code 503: 503 Service Unavailable") {
@@ -265,20 +265,20 @@ fn explained(response: &Response) -> String {
     } else {
         "the API server could not reach the kubelet"
     };
-    format!("{meaning} ({})", response.shown())
+    format!("{meaning} ({})", response.summary())
 }
 
 /// No response: the path's fault if the API server itself works, else the server's.
-fn without_response(answer: &Answer, server: &Readiness) -> Judged {
-    let what = match answer {
+fn without_response(result: &ProbeResult, server: &Readiness) -> CellResult {
+    let what = match result {
         // A response is judged before; what it says is shown all the same.
-        Answer::Response(response) => response.shown(),
-        Answer::TimedOut { seconds } => format!("no answer within {seconds} s"),
-        Answer::NoConnection { detail } => one_line(detail),
-        Answer::Tls { detail } => {
+        ProbeResult::Response(response) => response.summary(),
+        ProbeResult::TimedOut { seconds } => format!("no answer within {seconds} s"),
+        ProbeResult::NoConnection { detail } => one_line(detail),
+        ProbeResult::Tls { detail } => {
             return (CellVerdict::ServerDown, format!("the API server's certificate fails: {}", one_line(detail)));
         }
-        Answer::NotSent { detail } => return unknown(format!("not asked: {}", one_line(detail))),
+        ProbeResult::NotSent { detail } => return unknown(format!("not asked: {}", one_line(detail))),
     };
     match server {
         Readiness::Ready => (CellVerdict::Broken, format!("{what}, while the API server itself is ready")),
@@ -301,7 +301,7 @@ fn without_response(answer: &Answer, server: &Readiness) -> Judged {
 /// Both reads make the cell: green only if the fresh dial is whole and health says ok. Health is none where the dial
 /// already failed.
 #[must_use]
-pub fn cell(dial: Judged, health: Option<Judged>) -> Judged {
+pub fn cell(dial: CellResult, health: Option<CellResult>) -> CellResult {
     match (dial, health) {
         ((CellVerdict::Green, _), Some((CellVerdict::Green, _))) => {
             (CellVerdict::Green, "fresh dial whole, healthz ok".to_owned())
@@ -313,13 +313,13 @@ pub fn cell(dial: Judged, health: Option<Judged>) -> Judged {
         ((verdict, detail), Some((CellVerdict::Green, _))) => {
             (verdict, format!("{detail}; healthz still says ok, over an old connection"))
         }
-        (dial, Some(health)) if badness(health.0) > badness(dial.0) => health,
+        (dial, Some(health)) if severity(health.0) > severity(dial.0) => health,
         (dial, _) => dial,
     }
 }
 
 /// Order of verdicts: what is proven bad outweighs what is not known.
-const fn badness(verdict: CellVerdict) -> u8 {
+const fn severity(verdict: CellVerdict) -> u8 {
     match verdict {
         CellVerdict::Green => 0,
         CellVerdict::Unknown => 1,
@@ -329,41 +329,41 @@ const fn badness(verdict: CellVerdict) -> u8 {
     }
 }
 
-fn unknown(detail: impl Into<String>) -> Judged {
+fn unknown(detail: impl Into<String>) -> CellResult {
     (CellVerdict::Unknown, detail.into())
 }
 
 /// Judges the answer of an API server to `GET /readyz?verbose` at its own address.
 #[must_use]
-pub fn readiness(answer: &Answer) -> Readiness {
-    let response = match answer {
-        Answer::Response(response) => response,
-        Answer::TimedOut { seconds } => {
+pub fn readiness(result: &ProbeResult) -> Readiness {
+    let response = match result {
+        ProbeResult::Response(response) => response,
+        ProbeResult::TimedOut { seconds } => {
             return Readiness::Unreachable { detail: format!("no answer within {seconds} s") };
         }
-        Answer::NoConnection { detail } => return Readiness::Unreachable { detail: one_line(detail) },
-        Answer::Tls { detail } => {
+        ProbeResult::NoConnection { detail } => return Readiness::Unreachable { detail: one_line(detail) },
+        ProbeResult::Tls { detail } => {
             return Readiness::Unreachable { detail: format!("certificate: {}", one_line(detail)) };
         }
-        Answer::NotSent { detail } => return Readiness::Unknown { detail: one_line(detail) },
+        ProbeResult::NotSent { detail } => return Readiness::Unknown { detail: one_line(detail) },
     };
     match response.status {
         200 => Readiness::Ready,
         // 500: checks failed. 503: it starts or shuts down (k3s says `runtime core not ready`).
         500..=599 => {
             let failing = failing_checks(&response.body);
-            let failing = if failing.is_empty() { vec![response.shown()] } else { failing };
+            let failing = if failing.is_empty() { vec![response.summary()] } else { failing };
             Readiness::NotReady { failing }
         }
-        401 => Readiness::Unknown { detail: format!("it rejects our credentials ({})", response.shown()) },
+        401 => Readiness::Unknown { detail: format!("it rejects our credentials ({})", response.summary()) },
         403 => Readiness::Unknown {
             detail: format!(
                 "it forbids /readyz; ClusterRole system:public-info-viewer allows it ({})",
-                response.shown()
+                response.summary()
             ),
         },
-        429 => Readiness::Unknown { detail: format!("it throttles ({})", response.shown()) },
-        _ => Readiness::Unknown { detail: format!("an answer that proves nothing ({})", response.shown()) },
+        429 => Readiness::Unknown { detail: format!("it throttles ({})", response.summary()) },
+        _ => Readiness::Unknown { detail: format!("an answer that proves nothing ({})", response.summary()) },
     }
 }
 

@@ -8,8 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Serialize;
 
-use super::history::Course;
-use super::pattern::{self, Group, Judged, Pattern};
+use super::history::PathHistory;
+use super::pattern::{self, DialResult, Group, Pattern};
 use super::{Cell, CellVerdict};
 use crate::api::Reason;
 
@@ -17,7 +17,7 @@ crate::api::names! {
     /// What is wrong with a matrix, in one word.
     Shape, "matrix shape", {
         /// Every pair that was asked is whole.
-        Whole = "whole",
+        Healthy = "whole",
         /// One API server does not reach one kubelet.
         Pair = "pair",
         /// No API server reaches one kubelet.
@@ -43,7 +43,7 @@ crate::api::names! {
 
 /// A pair as it was seen.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Seen<'a> {
+pub struct ObservedCell<'a> {
     /// The API server.
     pub server: &'a str,
     /// The node.
@@ -56,7 +56,7 @@ pub struct Seen<'a> {
     pub detail: &'a str,
 }
 
-impl<'a> From<&'a Cell> for Seen<'a> {
+impl<'a> From<&'a Cell> for ObservedCell<'a> {
     fn from(cell: &'a Cell) -> Self {
         let Cell { server, node, diagonal, verdict, detail, milliseconds: _ } = cell;
         Self { server, node, diagonal: *diagonal, verdict: *verdict, detail }
@@ -69,7 +69,7 @@ pub struct Context<'a> {
     /// Nodes whose `Ready` condition is known, and whether it is True.
     pub ready: BTreeMap<&'a str, bool>,
     /// What every pair did over several sweeps, the last one included; empty if there was only one.
-    pub courses: BTreeMap<(&'a str, &'a str), Course>,
+    pub histories: BTreeMap<(&'a str, &'a str), PathHistory>,
     /// Not every pair of the matrix was asked.
     pub partial: bool,
 }
@@ -77,7 +77,7 @@ pub struct Context<'a> {
 /// One API server and one node.
 #[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "camelCase")]
-pub struct Pair {
+pub struct PathId {
     /// The API server.
     pub server: String,
     /// The node.
@@ -99,7 +99,7 @@ pub struct Problem {
     /// It comes and goes over the sweeps that were asked.
     pub flapping: bool,
     /// The pairs, rows first.
-    pub pairs: Vec<Pair>,
+    pub pairs: Vec<PathId>,
 }
 
 impl Problem {
@@ -134,16 +134,16 @@ const NOT_BY_MAINT: &str = "maint will not do it";
 
 /// Says what a sweep means.
 #[must_use]
-pub fn diagnose<'a>(cells: &[Seen<'a>], context: &Context<'a>) -> Diagnosis {
-    let view = View::new(cells, context);
-    let mut problems = view.servers_down();
-    problems.extend(view.broken());
-    problems.extend(view.unhealthy());
-    problems.extend(view.over_sweeps());
-    problems.extend(view.unknown());
-    let mut proven = problems.iter().filter(|problem| problem.is_broken());
-    let shape = match (proven.next(), proven.next()) {
-        (None, _) if problems.is_empty() => Shape::Whole,
+pub fn diagnose<'a>(cells: &[ObservedCell<'a>], context: &Context<'a>) -> Diagnosis {
+    let analyzer = Analyzer::new(cells, context);
+    let mut problems = analyzer.servers_down();
+    problems.extend(analyzer.broken());
+    problems.extend(analyzer.unhealthy());
+    problems.extend(analyzer.flapping_or_healed());
+    problems.extend(analyzer.unknown());
+    let mut confirmed = problems.iter().filter(|problem| problem.is_broken());
+    let shape = match (confirmed.next(), confirmed.next()) {
+        (None, _) if problems.is_empty() => Shape::Healthy,
         (None, _) => Shape::Unknown,
         (Some(only), None) => only.shape,
         (Some(_), Some(_)) => Shape::Several,
@@ -151,70 +151,78 @@ pub fn diagnose<'a>(cells: &[Seen<'a>], context: &Context<'a>) -> Diagnosis {
     Diagnosis { shape, problems }
 }
 
-struct View<'a, 'c> {
-    cells: &'c [Seen<'a>],
+struct Analyzer<'a, 'c> {
+    cells: &'c [ObservedCell<'a>],
     context: &'c Context<'a>,
     // Taken once, since a large matrix may have thousands of groups.
-    columns: BTreeMap<&'a str, Vec<&'c Seen<'a>>>,
-    green: usize,
+    columns: BTreeMap<&'a str, Vec<&'c ObservedCell<'a>>>,
+    passed: usize,
     unknown: usize,
 }
 
-impl<'a, 'c> View<'a, 'c> {
-    fn new(cells: &'c [Seen<'a>], context: &'c Context<'a>) -> Self {
-        let mut columns: BTreeMap<&str, Vec<&Seen<'a>>> = BTreeMap::new();
+impl<'a, 'c> Analyzer<'a, 'c> {
+    fn new(cells: &'c [ObservedCell<'a>], context: &'c Context<'a>) -> Self {
+        let mut columns: BTreeMap<&str, Vec<&ObservedCell<'a>>> = BTreeMap::new();
         for cell in cells {
             columns.entry(cell.node).or_default().push(cell);
         }
         let count = |verdict| cells.iter().filter(|cell| cell.verdict == verdict).count();
-        Self { cells, context, columns, green: count(CellVerdict::Green), unknown: count(CellVerdict::Unknown) }
+        Self { cells, context, columns, passed: count(CellVerdict::Green), unknown: count(CellVerdict::Unknown) }
     }
 
-    fn problem(&self, shape: Shape, reason: Reason, words: (String, String), pairs: &[(&str, &str)]) -> Problem {
-        let courses = pairs.iter().map(|(server, node)| self.context.courses.get(&(*server, *node)).copied());
-        let flapping = courses.flatten().find(Course::flaps);
-        let (what, mut advice) = words;
-        if let (Some(course), false) = (flapping, shape == Shape::Flapping) {
-            advice = format!("it comes and goes (not whole in {} of {} sweeps); {advice}", course.red, course.judged);
+    fn problem(&self, shape: Shape, reason: Reason, text: (String, String), paths: &[(&str, &str)]) -> Problem {
+        let histories = paths.iter().map(|(server, node)| self.context.histories.get(&(*server, *node)).copied());
+        let flapping = histories.flatten().find(PathHistory::is_flapping);
+        let (what, mut advice) = text;
+        if let (Some(history), false) = (flapping, shape == Shape::Flapping) {
+            advice = format!(
+                "it comes and goes (not whole in {} of {} sweeps); {advice}",
+                history.failed, history.evaluated
+            );
         }
-        let named = |(server, node): &(&str, &str)| Pair { server: (*server).to_owned(), node: (*node).to_owned() };
-        let pairs = pairs.iter().map(named).collect();
-        Problem { shape, what, advice, reason, flapping: flapping.is_some(), pairs }
+        let named = |(server, node): &(&str, &str)| PathId { server: (*server).to_owned(), node: (*node).to_owned() };
+        let paths = paths.iter().map(named).collect();
+        Problem { shape, what, advice, reason, flapping: flapping.is_some(), pairs: paths }
     }
 
     fn servers_down(&self) -> Vec<Problem> {
-        let mut down: BTreeMap<&str, Vec<&Seen<'_>>> = BTreeMap::new();
+        let mut down: BTreeMap<&str, Vec<&ObservedCell<'_>>> = BTreeMap::new();
         for cell in self.cells.iter().filter(|cell| cell.verdict == CellVerdict::ServerDown) {
             down.entry(cell.server).or_default().push(cell);
         }
-        let of = |(server, row): (&str, Vec<&Seen<'_>>)| {
+        let of = |(server, row): (&str, Vec<&ObservedCell<'_>>)| {
             let what = format!("API server {server} does not answer, so no kubelet is reached through it");
             let advice = format!("bringing it back is for a person, {NOT_BY_MAINT}");
-            let pairs: Vec<(&str, &str)> = row.iter().map(|cell| (cell.server, cell.node)).collect();
-            self.problem(Shape::ServerDown, Reason::APIServerUnreachable, (what, advice), &pairs)
+            let paths: Vec<(&str, &str)> = row.iter().map(|cell| (cell.server, cell.node)).collect();
+            self.problem(Shape::ServerDown, Reason::APIServerUnreachable, (what, advice), &paths)
         };
         down.into_iter().map(of).collect()
     }
 
     fn broken(&self) -> Vec<Problem> {
-        let judged: Vec<Judged<'a>> = self.cells.iter().filter_map(judged).collect();
+        let results: Vec<DialResult<'a>> = self.cells.iter().filter_map(dial_result).collect();
         let of = |group: &Group<'_>| {
-            let words = (self.what(group), format!("{}{}; {NOT_BY_MAINT}", self.others(group), self.suspect(group)));
+            let text = (
+                self.describe(group),
+                format!("{}{}; {NOT_BY_MAINT}", self.describe_other_paths(group), self.advice(group)),
+            );
             let shape = match group.pattern {
                 Pattern::Pair => Shape::Pair,
                 Pattern::Column => Shape::Column,
                 Pattern::Row => Shape::Row,
                 Pattern::Everything => Shape::Everything,
             };
-            self.problem(shape, Reason::KubeletUnreachable, words, &group.cells)
+            self.problem(shape, Reason::KubeletUnreachable, text, &group.cells)
         };
-        pattern::groups(&judged).iter().map(of).collect()
+        pattern::groups(&results).iter().map(of).collect()
     }
 
     /// What is broken, as the beginning of a sentence.
-    fn what(&self, group: &Group<'_>) -> String {
+    fn describe(&self, group: &Group<'_>) -> String {
         match (group.pattern, group.server, group.node) {
-            (Pattern::Pair, Some(server), Some(node)) if group.diagonal_broken.is_none() && self.no_session(group) => {
+            (Pattern::Pair, Some(server), Some(node))
+                if group.diagonal_broken.is_none() && self.is_missing_session(group) =>
+            {
                 format!("API server {server} has no session to {node}'s agent")
             }
             (Pattern::Pair, Some(server), Some(node)) => {
@@ -235,22 +243,23 @@ impl<'a, 'c> View<'a, 'c> {
 
     /// Every answer is the one of a tunnel that has no session for the node. A dead kubelet behind a working tunnel gives
     /// the same text, but where others reach that kubelet it is not dead.
-    fn no_session(&self, group: &Group<'_>) -> bool {
-        let tunnel =
-            |cell: &Seen<'_>| cell.detail.contains("code 502") || cell.detail.contains("failed to find Session");
+    fn is_missing_session(&self, group: &Group<'_>) -> bool {
+        let tunnel = |cell: &ObservedCell<'_>| {
+            cell.detail.contains("code 502") || cell.detail.contains("failed to find Session")
+        };
         let column = || group.node.and_then(|node| self.columns.get(node)).into_iter().flatten().copied();
         let mut members = column().filter(|cell| group.cells.contains(&(cell.server, cell.node))).peekable();
-        let reached = |cell: &Seen<'_>| matches!(cell.verdict, CellVerdict::Green | CellVerdict::Unhealthy);
+        let reached = |cell: &ObservedCell<'_>| matches!(cell.verdict, CellVerdict::Green | CellVerdict::Unhealthy);
         members.peek().is_some() && members.all(tunnel) && column().any(reached)
     }
 
     /// What the pairs beside a group say, where they all say the same.
-    fn others(&self, group: &Group<'_>) -> &'static str {
+    fn describe_other_paths(&self, group: &Group<'_>) -> &'static str {
         let others = self.cells.len().saturating_sub(group.cells.len());
         if others == 0 || group.pattern == Pattern::Everything {
             return "";
         }
-        match (self.green + self.unknown == others, self.unknown > 0 || self.context.partial) {
+        match (self.passed + self.unknown == others, self.unknown > 0 || self.context.partial) {
             (false, _) => "",
             (true, false) => "every other pair works; ",
             (true, true) => "every other pair that could be asked works; ",
@@ -258,13 +267,13 @@ impl<'a, 'c> View<'a, 'c> {
     }
 
     /// Whom to suspect, and what helped in known cases.
-    fn suspect(&self, group: &Group<'_>) -> String {
+    fn advice(&self, group: &Group<'_>) -> String {
         match (group.pattern, group.server, group.node) {
             (Pattern::Pair, Some(_), Some(node)) if group.diagonal_broken.is_some() => format!(
                 "both are on one node, where k3s uses no tunnel, so the kubelet of {node} is the suspect: starting it anew is what is left"
             ),
             (Pattern::Pair, Some(_), Some(node)) => {
-                format!("{} is what helped in known cases", connect_again(node))
+                format!("{} is what helped in known cases", reconnect_advice(node))
             }
             (Pattern::Column, _, Some(node)) if group.diagonal_broken == Some(false) => format!(
                 "its own API server needs no tunnel to it, so the tunnels of {node} are the suspect and not its kubelet: on k3s restarting k3s there is what helped in known cases"
@@ -275,7 +284,7 @@ impl<'a, 'c> View<'a, 'c> {
                 ),
                 Some(true) => format!(
                     "node {node} is Ready all the same, so its tunnels or its port 10250 are the suspect, unless its kubelet went down this minute: {} is what helped in known cases",
-                    connect_again(node)
+                    reconnect_advice(node)
                 ),
                 None => format!(
                     "the kubelet or agent of {node} is down, or its network is: starting it again is what is left"
@@ -290,50 +299,52 @@ impl<'a, 'c> View<'a, 'c> {
     }
 
     fn unhealthy(&self) -> Vec<Problem> {
-        let mut sick: BTreeMap<&str, Vec<(&str, &str)>> = BTreeMap::new();
+        let mut unhealthy: BTreeMap<&str, Vec<(&str, &str)>> = BTreeMap::new();
         for cell in self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Unhealthy) {
-            sick.entry(cell.node).or_default().push((cell.server, cell.node));
+            unhealthy.entry(cell.node).or_default().push((cell.server, cell.node));
         }
-        let of = |(node, pairs): (&str, Vec<(&str, &str)>)| {
-            let through: Vec<&str> = pairs.iter().map(|pair| pair.0).collect();
+        let of = |(node, paths): (&str, Vec<(&str, &str)>)| {
+            let through: Vec<&str> = paths.iter().map(|path| path.0).collect();
             let what = format!(
                 "the kubelet of node {node} is reached through API server {}, and does not answer that it is healthy",
                 some_of(&through)
             );
             let advice = format!("looking at the kubelet of {node} is for a person, {NOT_BY_MAINT}");
-            self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, (what, advice), &pairs)
+            self.problem(Shape::Unhealthy, Reason::KubeletUnhealthy, (what, advice), &paths)
         };
-        sick.into_iter().map(of).collect()
+        unhealthy.into_iter().map(of).collect()
     }
 
     /// Pairs that are whole now and were not in an earlier sweep.
-    fn over_sweeps(&self) -> Vec<Problem> {
-        let whole: BTreeSet<(&str, &str)> = self
+    fn flapping_or_healed(&self) -> Vec<Problem> {
+        let reachable: BTreeSet<(&str, &str)> = self
             .cells
             .iter()
             .filter(|cell| cell.verdict == CellVerdict::Green)
             .map(|cell| (cell.server, cell.node))
             .collect();
-        let of = |wanted: fn(&Course) -> bool| -> Vec<(&str, &str)> {
-            let courses = self.context.courses.iter().filter(|(pair, course)| whole.contains(*pair) && wanted(course));
-            courses.map(|(pair, _)| *pair).collect()
+        let of = |predicate: fn(&PathHistory) -> bool| -> Vec<(&str, &str)> {
+            let histories =
+                self.context.histories.iter().filter(|(path, history)| reachable.contains(*path) && predicate(history));
+            histories.map(|(path, _)| *path).collect()
         };
-        let told = |pairs: &[(&str, &str)]| {
-            let names: Vec<String> = pairs.iter().map(|(server, node)| format!("{server} to {node}")).collect();
+        let format_paths = |paths: &[(&str, &str)]| {
+            let names: Vec<String> = paths.iter().map(|(server, node)| format!("{server} to {node}")).collect();
             some_of(&names.iter().map(String::as_str).collect::<Vec<_>>())
         };
         let mut found = Vec::new();
-        let flapping = of(Course::flaps);
+        let flapping = of(PathHistory::is_flapping);
         if !flapping.is_empty() {
-            let what = format!("pairs come and go: {} (API server to node), whole in the last sweep", told(&flapping));
+            let what =
+                format!("pairs come and go: {} (API server to node), whole in the last sweep", format_paths(&flapping));
             let advice = format!(
                 "a tunnel that comes and goes is not proven by one green sweep, and some clusters have it for months; watching it with `maint matrix --watch` tells which node it follows; making that node's agent connect again is for a person, {NOT_BY_MAINT}"
             );
             found.push(self.problem(Shape::Flapping, Reason::KubeletUnreachable, (what, advice), &flapping));
         }
-        let healed = of(Course::healed);
+        let healed = of(PathHistory::has_recovered);
         if !healed.is_empty() {
-            let what = format!("pairs healed while they were asked: {} (API server to node)", told(&healed));
+            let what = format!("pairs healed while they were asked: {} (API server to node)", format_paths(&healed));
             let advice =
                 "after a boot tunnels come and go for some minutes; sweeping again proves that they stay".to_owned();
             found.push(self.problem(Shape::Healed, Reason::KubeletUnreachable, (what, advice), &healed));
@@ -342,34 +353,35 @@ impl<'a, 'c> View<'a, 'c> {
     }
 
     fn unknown(&self) -> Option<Problem> {
-        let open: Vec<&Seen<'_>> = self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Unknown).collect();
-        if open.is_empty() {
+        let unknown: Vec<&ObservedCell<'_>> =
+            self.cells.iter().filter(|cell| cell.verdict == CellVerdict::Unknown).collect();
+        if unknown.is_empty() {
             return None;
         }
-        let names: Vec<String> = open
+        let names: Vec<String> = unknown
             .iter()
             .map(|cell| format!("API server {} to node {} ({})", cell.server, cell.node, cell.detail))
             .collect();
         let shown = some_of(&names.iter().map(String::as_str).collect::<Vec<_>>());
-        let what = format!("{} of {} pairs could not be judged: {shown}", open.len(), self.cells.len());
+        let what = format!("{} of {} pairs could not be judged: {shown}", unknown.len(), self.cells.len());
         let advice = "what could not be asked is not fine".to_owned();
-        let pairs: Vec<(&str, &str)> = open.iter().map(|cell| (cell.server, cell.node)).collect();
-        Some(self.problem(Shape::Unknown, Reason::KubeletPathUnknown, (what, advice), &pairs))
+        let paths: Vec<(&str, &str)> = unknown.iter().map(|cell| (cell.server, cell.node)).collect();
+        Some(self.problem(Shape::Unknown, Reason::KubeletPathUnknown, (what, advice), &paths))
     }
 }
 
 /// A cell of which is known whether the fresh dial gets through. A server that is down and an answer that proves nothing
 /// say nothing of a path; an unhealthy kubelet answered, so the path to it is whole.
-fn judged<'a>(cell: &Seen<'a>) -> Option<Judged<'a>> {
+fn dial_result<'a>(cell: &ObservedCell<'a>) -> Option<DialResult<'a>> {
     let broken = match cell.verdict {
         CellVerdict::Green | CellVerdict::Unhealthy => false,
         CellVerdict::Broken => true,
         CellVerdict::ServerDown | CellVerdict::Unknown => return None,
     };
-    Some(Judged { server: cell.server, node: cell.node, diagonal: cell.diagonal, broken })
+    Some(DialResult { server: cell.server, node: cell.node, diagonal: cell.diagonal, broken })
 }
 
-fn connect_again(node: &str) -> String {
+fn reconnect_advice(node: &str) -> String {
     format!("making {node}'s agent connect again (on k3s: restart k3s-agent there, on a server k3s)")
 }
 

@@ -10,51 +10,51 @@ use super::{CellVerdict, Matrix};
 
 /// What one pair did over the sweeps.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Course {
+pub struct PathHistory {
     /// Sweeps in which it could be judged.
-    pub judged: usize,
+    pub evaluated: usize,
     /// Sweeps of those in which it was not whole.
-    pub red: usize,
+    pub failed: usize,
     /// How often it changed between whole and not whole.
     pub changes: usize,
     /// Whether it was whole when it was judged last; none if it never was.
-    pub last_whole: Option<bool>,
+    pub last_passed: Option<bool>,
 }
 
-impl Course {
+impl PathHistory {
     /// Changes of a pair between whole and not whole from which it is said to come and go. One change is a pair that
     /// broke or one that healed.
     pub const FLAPPING_CHANGES: usize = 2;
 
     /// It comes and goes.
     #[must_use]
-    pub const fn flaps(&self) -> bool {
+    pub const fn is_flapping(&self) -> bool {
         self.changes >= Self::FLAPPING_CHANGES
     }
 
     /// It was not whole in an earlier sweep, is whole in the last, and did not come and go.
     #[must_use]
-    pub fn healed(&self) -> bool {
-        !self.flaps() && self.red > 0 && self.last_whole == Some(true)
+    pub fn has_recovered(&self) -> bool {
+        !self.is_flapping() && self.failed > 0 && self.last_passed == Some(true)
     }
 
     fn add(&mut self, verdict: CellVerdict) {
-        let whole = match verdict {
+        let passed = match verdict {
             CellVerdict::Green => true,
             CellVerdict::Broken | CellVerdict::Unhealthy | CellVerdict::ServerDown => false,
             CellVerdict::Unknown => return,
         };
-        self.judged += 1;
-        self.red += usize::from(!whole);
-        self.changes += usize::from(self.last_whole.is_some_and(|before| before != whole));
-        self.last_whole = Some(whole);
+        self.evaluated += 1;
+        self.failed += usize::from(!passed);
+        self.changes += usize::from(self.last_passed.is_some_and(|before| before != passed));
+        self.last_passed = Some(passed);
     }
 }
 
 /// What every pair did, by API server and node, over sweeps in their order.
 #[must_use]
-pub fn courses<'a>(sweeps: impl IntoIterator<Item = &'a Matrix>) -> BTreeMap<(&'a str, &'a str), Course> {
-    let mut found: BTreeMap<(&str, &str), Course> = BTreeMap::new();
+pub fn path_histories<'a>(sweeps: impl IntoIterator<Item = &'a Matrix>) -> BTreeMap<(&'a str, &'a str), PathHistory> {
+    let mut found: BTreeMap<(&str, &str), PathHistory> = BTreeMap::new();
     for cell in sweeps.into_iter().flat_map(|matrix| &matrix.cells) {
         found.entry((&cell.server, &cell.node)).or_default().add(cell.verdict);
     }
@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_pair_does() {
+    fn detects_flapping_and_recovery() {
         // Signs of one pair over sweeps: judged, red, changes, flaps, healed.
         let rows = [
             (".", (1, 0, 0), false, false),
@@ -85,10 +85,10 @@ mod tests {
         ];
         for (signs, numbers, flaps, healed) in rows {
             let sweeps: Vec<Matrix> = signs.chars().map(|sign| matrix(&[&sign.to_string()])).collect();
-            let all = courses(&sweeps);
-            let course = all[&("s1", "s1")];
-            assert_eq!((course.judged, course.red, course.changes), numbers, "{signs}");
-            assert_eq!((course.flaps(), course.healed()), (flaps, healed), "{signs}");
+            let all = path_histories(&sweeps);
+            let history = all[&("s1", "s1")];
+            assert_eq!((history.evaluated, history.failed, history.changes), numbers, "{signs}");
+            assert_eq!((history.is_flapping(), history.has_recovered()), (flaps, healed), "{signs}");
         }
     }
 }

@@ -26,7 +26,7 @@ crate::api::names! {
 
 /// A cell of which is known whether a fresh dial gets through. Cells that prove nothing are not among them.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub struct Judged<'a> {
+pub struct DialResult<'a> {
     /// The API server.
     pub server: &'a str,
     /// The node.
@@ -55,8 +55,8 @@ pub struct Group<'a> {
 
 /// Groups the broken cells, largest shape first; every broken cell is in at least one group.
 #[must_use]
-pub fn groups<'a>(cells: &[Judged<'a>]) -> Vec<Group<'a>> {
-    let broken: Vec<&Judged<'a>> = cells.iter().filter(|cell| cell.broken).collect();
+pub fn groups<'a>(cells: &[DialResult<'a>]) -> Vec<Group<'a>> {
+    let broken: Vec<&DialResult<'a>> = cells.iter().filter(|cell| cell.broken).collect();
     if broken.is_empty() {
         return Vec::new();
     }
@@ -65,11 +65,11 @@ pub fn groups<'a>(cells: &[Judged<'a>]) -> Vec<Group<'a>> {
         let pattern = Pattern::Everything;
         return vec![Group { pattern, server: None, node: None, diagonal_broken: None, cells }];
     }
-    let mut found = lines(cells, Pattern::Row, |cell| cell.server);
-    found.extend(lines(cells, Pattern::Column, |cell| cell.node));
+    let mut found = broken_lines(cells, Pattern::Row, |cell| cell.server);
+    found.extend(broken_lines(cells, Pattern::Column, |cell| cell.node));
     let covered: BTreeSet<(&str, &str)> = found.iter().flat_map(|group| group.cells.iter().copied()).collect();
     let alone = broken.iter().filter(|cell| !covered.contains(&(cell.server, cell.node)));
-    let pairs: Vec<Group<'a>> = alone
+    let paths: Vec<Group<'a>> = alone
         .map(|cell| Group {
             pattern: Pattern::Pair,
             server: Some(cell.server),
@@ -78,33 +78,33 @@ pub fn groups<'a>(cells: &[Judged<'a>]) -> Vec<Group<'a>> {
             cells: vec![(cell.server, cell.node)],
         })
         .collect();
-    found.extend(pairs);
+    found.extend(paths);
     found
 }
 
 /// All off-diagonal cells broken, over at least two API servers and two nodes: with less it is a row, column or pair.
-fn is_everything(cells: &[Judged<'_>]) -> bool {
-    let beside = || cells.iter().filter(|cell| !cell.diagonal);
-    let servers: BTreeSet<&str> = beside().map(|cell| cell.server).collect();
-    let nodes: BTreeSet<&str> = beside().map(|cell| cell.node).collect();
-    servers.len() >= 2 && nodes.len() >= 2 && beside().all(|cell| cell.broken)
+fn is_everything(cells: &[DialResult<'_>]) -> bool {
+    let off_diagonal = || cells.iter().filter(|cell| !cell.diagonal);
+    let servers: BTreeSet<&str> = off_diagonal().map(|cell| cell.server).collect();
+    let nodes: BTreeSet<&str> = off_diagonal().map(|cell| cell.node).collect();
+    servers.len() >= 2 && nodes.len() >= 2 && off_diagonal().all(|cell| cell.broken)
 }
 
 /// The rows or columns that are broken as a whole. One cell is no line, unless the diagonal of a column is broken too.
-fn lines<'a>(cells: &[Judged<'a>], pattern: Pattern, key: fn(&Judged<'a>) -> &'a str) -> Vec<Group<'a>> {
-    let mut by_key: BTreeMap<&'a str, Vec<&Judged<'a>>> = BTreeMap::new();
+fn broken_lines<'a>(cells: &[DialResult<'a>], pattern: Pattern, key: fn(&DialResult<'a>) -> &'a str) -> Vec<Group<'a>> {
+    let mut by_key: BTreeMap<&'a str, Vec<&DialResult<'a>>> = BTreeMap::new();
     for cell in cells {
         by_key.entry(key(cell)).or_default().push(cell);
     }
     let mut found = Vec::new();
     for (name, line) in by_key {
-        let beside = || line.iter().filter(|cell| !cell.diagonal);
+        let off_diagonal = || line.iter().filter(|cell| !cell.diagonal);
         let diagonal_broken = line.iter().find(|cell| cell.diagonal).map(|cell| cell.broken);
         let enough = match pattern {
-            Pattern::Column => beside().count() + usize::from(diagonal_broken == Some(true)) >= 2,
-            _ => beside().count() >= 2,
+            Pattern::Column => off_diagonal().count() + usize::from(diagonal_broken == Some(true)) >= 2,
+            _ => off_diagonal().count() >= 2,
         };
-        if !enough || beside().next().is_none() || !beside().all(|cell| cell.broken) {
+        if !enough || off_diagonal().next().is_none() || !off_diagonal().all(|cell| cell.broken) {
             continue;
         }
         let cells = line.iter().filter(|cell| cell.broken).map(|cell| (cell.server, cell.node)).collect();
@@ -126,7 +126,7 @@ mod tests {
         let mut cells = Vec::new();
         for (server, row) in SERVERS.into_iter().zip(rows) {
             for (node, sign) in NODES.into_iter().zip(row.chars()).filter(|(_, sign)| *sign != ' ') {
-                cells.push(Judged { server, node, diagonal: server == node, broken: sign == 'x' });
+                cells.push(DialResult { server, node, diagonal: server == node, broken: sign == 'x' });
             }
         }
         groups(&cells)
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn the_shapes() {
+    fn groups_by_shape() {
         let rows: [(&str, &[&str], &[&str]); 17] = [
             ("all whole", &["...", "...", "..."], &[]),
             ("nothing judged", &["   ", "   ", "   "], &[]),
@@ -159,8 +159,8 @@ mod tests {
             ("only the diagonal", &["x..", "...", "..."], &["pair s1s1 1"]),
             ("one API server that is left", &[".xxx", "    ", "    "], &["row s1 3"]),
         ];
-        for (row, cells, wanted) in rows {
-            assert_eq!(groups_of(cells), wanted, "{row}");
+        for (row, cells, expected) in rows {
+            assert_eq!(groups_of(cells), expected, "{row}");
         }
     }
 
@@ -169,8 +169,8 @@ mod tests {
         // All 512 ways to break a matrix of three servers.
         const NAMES: [&str; 3] = ["s1", "s2", "s3"];
         for bits in 0_u32..512 {
-            let cells: Vec<Judged<'_>> = (0..9)
-                .map(|index| Judged {
+            let cells: Vec<DialResult<'_>> = (0..9)
+                .map(|index| DialResult {
                     server: NAMES[index / 3],
                     node: NAMES[index % 3],
                     diagonal: index / 3 == index % 3,

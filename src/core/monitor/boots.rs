@@ -8,17 +8,17 @@ use super::{Input, reports};
 use crate::api::{ReportKind, Verdict};
 use crate::facts::Node;
 use crate::gates::NO_NODE;
-use crate::plan::is_proven;
+use crate::plan::is_verified;
 use crate::text::hash;
 
 /// Boots of one report, 24 bytes each; the next post-check takes the rest.
 pub(super) const MAX_BOOTS: usize = 8_000;
 /// Nodes that are marked after one look.
-const MAX_PROOFS: usize = 200;
+const MAX_ANNOTATIONS: usize = 200;
 
 /// Annotation `maint.dev/proven` of one node.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Proof {
+pub struct VerifiedBoot {
     /// The node.
     pub node: String,
     /// Its resourceVersion as read.
@@ -63,27 +63,27 @@ fn node_of(digest: &str) -> &str {
 }
 
 /// The nodes whose present boot is in a clear report and not yet on the node. Under a halt or a hold they wait.
-pub(super) fn proofs(input: &Input<'_>) -> Vec<Proof> {
-    let mut proven: BTreeMap<&str, Timestamp> = BTreeMap::new();
+pub(super) fn to_annotate(input: &Input<'_>) -> Vec<VerifiedBoot> {
+    let mut verified: BTreeMap<&str, Timestamp> = BTreeMap::new();
     for status in reports::of_kind(input.reports, ReportKind::PostCheck).filter_map(|report| report.status.as_ref()) {
         if let (Ok(Verdict::Clear), Some(check)) = (status.verdict.parse(), &status.check) {
             let at = status.made_at.instant().unwrap_or(input.now);
-            proven.extend(check.boots.iter().map(|boot| (boot.as_str(), at)));
+            verified.extend(check.boots.iter().map(|boot| (boot.as_str(), at)));
         }
     }
-    let is_free = |node: &str| input.control(node).is_some_and(|finding| !finding.stops());
-    if proven.is_empty() || input.facts.maintenances.known().is_none() || !is_free(NO_NODE) {
+    let is_free = |node: &str| input.control(node).is_some_and(|finding| !finding.blocks());
+    if verified.is_empty() || input.facts.maintenances.known().is_none() || !is_free(NO_NODE) {
         return Vec::new();
     }
     let in_flight = input.in_flight();
-    let proof = |node: &Node| {
-        let (name, at) = (&node.metadata.name, *proven.get(digest(node).as_str())?);
-        (!in_flight.contains(name.as_str()) && is_free(name)).then(|| Proof {
+    let verified_boot = |node: &Node| {
+        let (name, at) = (&node.metadata.name, *verified.get(digest(node).as_str())?);
+        (!in_flight.contains(name.as_str()) && is_free(name)).then(|| VerifiedBoot {
             node: name.clone(),
             resource_version: node.metadata.resource_version.clone(),
             boot_id: node.boot_id.clone(),
             at,
         })
     };
-    input.facts.nodes.good().filter(|node| !is_proven(node)).filter_map(proof).take(MAX_PROOFS).collect()
+    input.facts.nodes.good().filter(|node| !is_verified(node)).filter_map(verified_boot).take(MAX_ANNOTATIONS).collect()
 }

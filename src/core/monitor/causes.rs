@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
-use super::away::Away;
 use super::boots::Boots;
+use super::outages::Outages;
 use super::{Input, reports};
 use crate::api::names::ANNOTATION_PROVEN;
 use crate::api::{Phase, ReportKind, after};
 use crate::facts::Node;
 use crate::gates::nodes::is_ignored;
 use crate::matrix::Readiness;
-use crate::plan::is_proven;
+use crate::plan::is_verified;
 use crate::post_check::some_of;
 
 /// Nodes and records are read side by side: for so many seconds a record may show a success whose proof the node does
@@ -34,12 +34,12 @@ pub(super) struct Causes<'a> {
 
 impl Causes<'_> {
     /// Something was there, went and came back.
-    pub(super) fn is_a_return(&self) -> bool {
+    pub(super) fn has_restart(&self) -> bool {
         !self.booted.is_empty() || !self.servers.is_empty()
     }
 
     /// A worker's boot can break its own paths; an API server's start, those to every node.
-    pub(super) fn concerns_all(&self) -> bool {
+    pub(super) fn affects_all_nodes(&self) -> bool {
         self.every_node || !self.servers.is_empty() || self.nodes().any(Node::is_control_plane)
     }
 
@@ -48,7 +48,7 @@ impl Causes<'_> {
     }
 
     /// Empty where there is no cause.
-    pub(super) fn sentence(&self) -> String {
+    pub(super) fn describe(&self) -> String {
         if self.every_node && self.new.is_empty() {
             return "every node booted".to_owned();
         }
@@ -69,11 +69,11 @@ impl Causes<'_> {
 }
 
 /// Without the records nobody can tell what a run did; what came back is then found by a later look.
-pub(super) fn find<'a>(input: &Input<'a>, away: &mut Away) -> Causes<'a> {
+pub(super) fn find<'a>(input: &Input<'a>, outages: &mut Outages) -> Causes<'a> {
     if !input.settings.monitor.post_check {
         return Causes::default();
     }
-    away.note(input.facts, input.now);
+    outages.observe(input.facts, input.now);
     if input.facts.maintenances.known().is_none() {
         return Causes::default();
     }
@@ -83,7 +83,7 @@ pub(super) fn find<'a>(input: &Input<'a>, away: &mut Away) -> Causes<'a> {
     let (in_flight, succeeded) = (input.in_flight(), successes(input));
     let counted = || input.facts.nodes.good().filter(|node| !is_ignored(input.settings, node));
     let (booted, new): (Vec<&Node>, Vec<&Node>) = counted()
-        .filter(|node| !node.boot_id.is_empty() && !is_proven(node) && !known.has_boot(node))
+        .filter(|node| !node.boot_id.is_empty() && !is_verified(node) && !known.has_boot(node))
         .filter(|node| {
             let name = node.metadata.name.as_str();
             let just_now = |at: &Timestamp| (*at..after(*at, SKEW_SECONDS)).contains(&input.now);
@@ -96,7 +96,9 @@ pub(super) fn find<'a>(input: &Input<'a>, away: &mut Away) -> Causes<'a> {
         // A run that has the node may still prove the return; if it is put back instead, it is ours to prove.
         if server.readiness == Readiness::Ready
             && !in_flight.contains(node)
-            && away.is_back(&server.name).is_some_and(|seen| succeeded.get(node).is_none_or(|at| *at < seen))
+            && outages
+                .take_outage(&server.name)
+                .is_some_and(|down_at| succeeded.get(node).is_none_or(|at| *at < down_at))
         {
             servers.push(server.name.as_str());
         }

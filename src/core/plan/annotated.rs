@@ -10,7 +10,7 @@ use crate::api::record::Maintenance;
 use crate::api::{Action, SourceId, names};
 use crate::config::Settings;
 use crate::facts::{Facts, Node};
-use crate::kured::{Places, is_gated, places, wish};
+use crate::kured::{LockLocations, find_locks, is_gated, request};
 
 /// Who asks, in records.
 pub const REQUESTED_BY: &str = "annotation";
@@ -20,11 +20,11 @@ pub const ANNOTATED_SOURCES: &[SourceId] = &[SourceId::Nodes, SourceId::DaemonSe
 
 /// What comes of an annotated node.
 #[derive(Debug, Clone, PartialEq)]
-pub enum Annotated {
+pub enum AnnotationRequest {
     /// A record to be created; it may exist already.
-    Wish(Box<Maintenance>),
+    Create(Box<Maintenance>),
     /// Nobody could make the node go down.
-    Nobody {
+    NoAction {
         /// The node.
         node: String,
         /// Why, and what helps.
@@ -42,7 +42,12 @@ pub fn annotated_nodes(facts: &Facts) -> BTreeSet<&str> {
 /// What is to be done for each annotated node; `records` are all that there are, ended ones too. A node with an active
 /// record, or with a try of its present boot that ended a moment ago, is left out.
 #[must_use]
-pub fn annotated(facts: &Facts, records: &[Maintenance], settings: &Settings, now: Timestamp) -> Vec<Annotated> {
+pub fn annotation_requests(
+    facts: &Facts,
+    records: &[Maintenance],
+    settings: &Settings,
+    now: Timestamp,
+) -> Vec<AnnotationRequest> {
     let action = unattended_action(facts, settings);
     let mut found = Vec::new();
     for node in facts.nodes.good() {
@@ -52,10 +57,10 @@ pub fn annotated(facts: &Facts, records: &[Maintenance], settings: &Settings, no
             records.iter().filter(|record| record.spec.node_name == *name).cloned().collect();
         match &action {
             Ok(action) => {
-                let record = wish::record(node, &of_node, *action, (REQUESTED_BY, reason), now);
-                found.extend(record.map(|record| Annotated::Wish(Box::new(record))));
+                let record = request::new_maintenance(node, &of_node, *action, (REQUESTED_BY, reason), now);
+                found.extend(record.map(|record| AnnotationRequest::Create(Box::new(record))));
             }
-            Err(why) => found.push(Annotated::Nobody { node: name.clone(), why: why.clone() }),
+            Err(why) => found.push(AnnotationRequest::NoAction { node: name.clone(), why: why.clone() }),
         }
     }
     found
@@ -74,15 +79,15 @@ pub(crate) fn unattended_action(facts: &Facts, settings: &Settings) -> Result<Ac
         return Ok(Action::Kured);
     }
     // Where nobody knows whether kured is there, a pod would go past its lock.
-    match places(facts) {
-        Places::Unreadable(why) => Err(why),
+    match find_locks(facts) {
+        LockLocations::Unreadable(why) => Err(why),
         _ if settings.action.pod.enabled => Ok(Action::Pod),
-        Places::NotInstalled => {
+        LockLocations::NotInstalled => {
             Err("there is no kured, and action `pod` is not enabled: set [action.pod] enabled = true \
                                      and an image, or use maint run"
                 .to_owned())
         }
-        Places::Found(_) => {
+        LockLocations::Found(_) => {
             Err("kured does not ask maint (its --prometheus-url), and action `pod` is not enabled".to_owned())
         }
     }
@@ -115,7 +120,7 @@ mod tests {
     }
 
     #[test]
-    fn an_annotated_node_gets_a_wish_with_the_action_that_can_be_had() {
+    fn annotated_node_gets_a_request_with_the_available_action() {
         let ours = "http://maint.maint/kured/$(KURED_NODE_ID)";
         let other = "http://prometheus:9090";
         let unreadable = Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: now() };
@@ -133,9 +138,9 @@ mod tests {
             let mut settings = Settings::default();
             settings.action.pod.enabled = pod;
             assert_eq!(annotated_nodes(&facts).into_iter().collect::<Vec<_>>(), ["worker2"], "{row}");
-            let found = annotated(&facts, &[], &settings, now());
+            let found = annotation_requests(&facts, &[], &settings, now());
             match (found.as_slice(), wanted) {
-                ([Annotated::Wish(record)], Ok(action)) => {
+                ([AnnotationRequest::Create(record)], Ok(action)) => {
                     assert_eq!(record.metadata.name.as_deref(), Some("worker2-bootwork-1"), "{row}");
                     let spec = &record.spec;
                     assert_eq!((spec.action.as_str(), spec.trigger.as_str()), (action, "unattended"), "{row}");
@@ -145,7 +150,7 @@ mod tests {
                         "{row}"
                     );
                 }
-                ([Annotated::Nobody { node, why }], Err(wanted)) => {
+                ([AnnotationRequest::NoAction { node, why }], Err(wanted)) => {
                     assert!(node == "worker2" && why.starts_with(wanted), "{row}: {why}");
                 }
                 (found, wanted) => panic!("{row}: {found:?} instead of {wanted:?}"),
@@ -154,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_node_with_an_active_record_waits_for_its_end() {
+    fn node_with_an_active_maintenance_is_skipped() {
         let facts = facts(good(&[]));
         let mut settings = Settings::default();
         settings.action.pod.enabled = true;
@@ -162,8 +167,8 @@ mod tests {
             "worker2-x",
             crate::api::record::MaintenanceSpec { node_name: "worker2".into(), ..Default::default() },
         );
-        assert_eq!(annotated(&facts, std::slice::from_ref(&record), &settings, now()), []);
+        assert_eq!(annotation_requests(&facts, std::slice::from_ref(&record), &settings, now()), []);
         record.spec.node_name = "worker1".into();
-        assert_eq!(annotated(&facts, &[record], &settings, now()).len(), 1);
+        assert_eq!(annotation_requests(&facts, &[record], &settings, now()).len(), 1);
     }
 }

@@ -6,10 +6,10 @@
 //! pod appears.
 
 use super::before_commit::commit;
-use super::held::let_go;
-use super::run::{ActionPod, LOOK_SECONDS, Run, SOON_SECONDS, Target};
-use super::words::Standing;
-use super::{Act, closing, taken};
+use super::commands::Restriction;
+use super::held::release_node;
+use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
+use super::{Effect, closing, kured_commit};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::facts::Node;
 
@@ -20,46 +20,48 @@ const HALTED: &str = "waits for unhalt or cancel: ";
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {
-        Target::Here(node) => Some(node),
+        Target::Found(node) => Some(node),
         Target::Gone => None,
-        Target::Unknown => return run.look_again_in(SOON_SECONDS),
+        Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
     };
     if let Some(node) = node
-        && (taken::is_taken(run) || taken::booted_on_it(run, node) || acted_already(run))
+        && (kured_commit::commit_if_locked(run)
+            || kured_commit::commit_if_rebooted(run, node)
+            || commit_if_action_started(run))
     {
         return;
     }
     // Before anything else is put back, and under a halt too: it is no new act on the node.
     if !closing::is_closed(run, node) {
         let what = run.status.message.clone();
-        run.tell_if_slow(MessageKind::Held, "critical", &what);
+        run.notify_if_closing_is_slow(MessageKind::Held, "critical", &what);
         return;
     }
-    if waits(run) {
-        return run.look_again_in(LOOK_SECONDS);
+    if is_paused_by_halt(run) {
+        return run.requeue_in(POLL_SECONDS);
     }
     match node {
         Some(node) => {
-            if may_come_late(run) {
-                return run.look_again_in(SOON_SECONDS);
+            if action_pod_may_appear(run) {
+                return run.requeue_in(FAST_POLL_SECONDS);
             }
-            if put_back(run, node) {
+            if roll_back(run, node) {
                 return;
             }
         }
         // What is left of a node that is gone: the pod that was to act on it.
         None => match run.action_pod() {
-            ActionPod::Unreadable => return run.look_again_in(SOON_SECONDS),
-            ActionPod::There(pod) => {
-                run.act(Act::DeleteActionPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
-                return run.look_again_in(SOON_SECONDS);
+            ActionPod::Unreadable => return run.requeue_in(FAST_POLL_SECONDS),
+            ActionPod::Found(pod) => {
+                run.emit(Effect::DeleteActionPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
+                return run.requeue_in(FAST_POLL_SECONDS);
             }
             ActionPod::Missing => {}
         },
     }
     // Whatever the record says, backing out is never a success.
     let ends_as = if run.status.ends_as == Phase::Cancelled { Phase::Cancelled } else { Phase::Failed };
-    let (outcome, why) = (run.status.outcome.clone(), why(run));
+    let (outcome, why) = (run.status.outcome.clone(), rollback_cause(run));
     if run.closing().is_some() {
         let until = run.until_spent();
         run.warn(format!("kured's lock stays ours {until}"));
@@ -68,62 +70,62 @@ pub(super) fn step(run: &mut Run<'_>) {
 }
 
 /// Why it is put back; the message may say what it waits for.
-fn why(run: &Run<'_>) -> String {
+fn rollback_cause(run: &Run<'_>) -> String {
     let status = &run.status;
     if status.ends_because.is_empty() { status.message.clone() } else { status.ends_because.clone() }
 }
 
 /// Whether a halt keeps it still.
-fn waits(run: &mut Run<'_>) -> bool {
-    let why = why(run);
-    let waits = !run.halt().is_free() && run.input.record.spec.cancel.is_none();
-    run.status.message = if waits { format!("{HALTED}{why}") } else { why };
-    waits
+fn is_paused_by_halt(run: &mut Run<'_>) -> bool {
+    let why = rollback_cause(run);
+    let paused = !run.halt().is_free() && run.input.record.spec.cancel.is_none();
+    run.status.message = if paused { format!("{HALTED}{why}") } else { why };
+    paused
 }
 
-fn put_back(run: &mut Run<'_>, node: &Node) -> bool {
+fn roll_back(run: &mut Run<'_>, node: &Node) -> bool {
     if node.boot_id != run.boot_id_before() && !node.boot_id.is_empty() {
         run.warn("the node booted anew while it was put back: run `maint post-check`");
     }
     let on_hold = run.hold_on(node);
-    if let Standing::Unreadable(why) = &on_hold {
+    if let Restriction::Unreadable(why) = &on_hold {
         run.warn(format!("the cordon stays: {why}"));
     }
     let keep = !on_hold.is_free() || run.status.outcome == Outcome::NodeOnHold.as_str();
-    if let_go(run, node, keep) {
+    if release_node(run, node, keep) {
         return true;
     }
-    let wanted = keep || run.was_unschedulable();
+    let should_stay = keep || run.was_unschedulable();
     if node.unschedulable && !on_hold.is_free() && !run.was_unschedulable() {
         run.warn(format!(
             "the node stays cordoned, since it is on hold; once it is free: kubectl uncordon {}",
             run.node_name()
         ));
     }
-    if node.unschedulable && !wanted {
+    if node.unschedulable && !should_stay {
         run.warn("the node stays cordoned: that cordon is not ours");
     }
     false
 }
 
 /// Closing the grant lost the race: the act was on its way before we took it back. Then nothing is undone.
-fn acted_already(run: &mut Run<'_>) -> bool {
+fn commit_if_action_started(run: &mut Run<'_>) -> bool {
     if run.status.offered_at.is_none() {
         return false;
     }
     match run.action() {
         Ok(Action::Pod) => match run.action_pod() {
             ActionPod::Unreadable => {
-                run.look_again_in(SOON_SECONDS);
+                run.requeue_in(FAST_POLL_SECONDS);
                 true
             }
-            ActionPod::There(_) => {
+            ActionPod::Found(_) => {
                 commit(run, "the action pod was there before it could be called off");
                 true
             }
             ActionPod::Missing => false,
         },
-        Ok(Action::External) if run.was_taken() => {
+        Ok(Action::External) if run.was_claimed() => {
             commit(run, "the command was taken before it could be called off");
             true
         }
@@ -131,8 +133,8 @@ fn acted_already(run: &mut Run<'_>) -> bool {
     }
 }
 
-fn may_come_late(run: &Run<'_>) -> bool {
-    let asked = run.status.offered_at.is_some() && matches!(run.action(), Ok(Action::Pod));
+fn action_pod_may_appear(run: &Run<'_>) -> bool {
+    let offered = run.status.offered_at.is_some() && matches!(run.action(), Ok(Action::Pod));
     let since = run.status.step_started_at.as_ref().and_then(Time::instant);
-    asked && since.is_some_and(|since| run.input.now < after(since, LATE_CREATE_SECONDS))
+    offered && since.is_some_and(|since| run.input.now < after(since, LATE_CREATE_SECONDS))
 }

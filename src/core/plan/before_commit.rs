@@ -1,9 +1,9 @@
 //! Cordoning, Draining, Acting: whatever goes wrong here ends in BackingOut.
 
-use super::drain::{self, Drained};
-use super::run::{ActionPod, LOOK_SECONDS, Run, SOON_SECONDS, Target};
-use super::words::Standing;
-use super::{Act, closing, failure, grant, preflight, taken};
+use super::commands::Restriction;
+use super::drain::{self, DrainState};
+use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
+use super::{Effect, closing, failure, grant, kured_commit, preflight};
 use crate::api::record::Intent;
 use crate::api::{
     Action, Finding, GateId, Lenient, MessageKind, Moment, Outcome, Owner, Phase, Reason, Status, Strategy, Time, after,
@@ -13,14 +13,14 @@ use crate::gates::recovery;
 use crate::mutant;
 
 /// Pods that are named of those that came back.
-const SHOWN: usize = 20;
+const MAX_NAMED_PODS: usize = 20;
 
 pub(super) fn cordoning(run: &mut Run<'_>) {
-    if taken::is_taken(run) {
+    if kured_commit::commit_if_locked(run) {
         return;
     }
-    let Some((node, mut findings)) = still_ours_to_do(run, Moment::Cordoned, false) else { return };
-    let (marked, was) = (run.is_marked_ours(node), run.was_unschedulable());
+    let Some((node, mut findings)) = check_preconditions(run, Moment::Cordoned, false) else { return };
+    let (marked, was) = (run.owns_node(node), run.was_unschedulable());
     if marked && !still_cordoned(run, node) {
         return cordon_lost(run, node);
     }
@@ -35,13 +35,13 @@ pub(super) fn cordoning(run: &mut Run<'_>) {
     }
     // Gate `target` asks for the cordon that this phase is about to write; it is judged above.
     findings.retain(|finding| finding.gate != GateId::Target);
-    if !holds_up(run, &findings) {
+    if !gates_pass(run, &findings) {
         return;
     }
-    if marked && node.owner().is_some_and(|owner| owner == owner_now(run)) {
-        match run.ask(Moment::Cordoned, recovery::affected) {
+    if marked && node.owner().is_some_and(|owner| owner == current_owner(run)) {
+        match run.with_gate_input(Moment::Cordoned, recovery::affected) {
             Ok(workloads) => run.status.workloads = workloads,
-            Err(why) => return held_up_by(run, &why),
+            Err(why) => return wait_while_blocked(run, &why),
         }
         // What kured asks from now on, it asks with the cordon seen.
         run.raise_epoch();
@@ -54,66 +54,66 @@ pub(super) fn cordoning(run: &mut Run<'_>) {
     if !marked && !preflight::has_passed(run, node) {
         return;
     }
-    if run.is_late() {
+    if run.is_past_deadline() {
         return run.back_out(Outcome::HandoverTimeout, Phase::Failed, "the cordon could not be written in time");
     }
-    run.act(cordon(run, node));
-    run.look_again_in(SOON_SECONDS);
+    run.emit(cordon(run, node));
+    run.requeue_in(FAST_POLL_SECONDS);
 }
 
 pub(super) fn draining(run: &mut Run<'_>) {
-    if taken::is_taken(run) {
+    if kured_commit::commit_if_locked(run) {
         return;
     }
-    let Some((node, findings)) = still_ours_to_do(run, Moment::Cordoned, true) else {
+    let Some((node, findings)) = check_preconditions(run, Moment::Cordoned, true) else {
         if run.status.phase != Phase::Draining {
-            drain::count_at_last(run);
+            drain::update_final_counts(run);
         }
         return;
     };
-    if restamp(run, node) {
+    if update_owner_term(run, node) {
         return;
     }
-    let drained = drain::look(run);
-    if run.is_late() {
+    let drained = drain::evaluate(run);
+    if run.is_past_deadline() {
         let why = format!("pods did not go in time: {}", drain::waiting_line(run));
         return run.back_out(Outcome::DrainDeadline, Phase::Failed, why);
     }
-    if !holds_up(run, &findings) {
+    if !gates_pass(run, &findings) {
         return;
     }
     match drained {
-        Drained::Empty => run.enter(Phase::Acting, "drained"),
-        Drained::Unknown => run.look_again_in(SOON_SECONDS),
+        DrainState::Empty => run.enter(Phase::Acting, "drained"),
+        DrainState::Unknown => run.requeue_in(FAST_POLL_SECONDS),
         // When to look again is said already.
-        Drained::Goes(next, awaits) => drain::go_on(run, next, awaits),
-        Drained::Never(why) => run.back_out(Outcome::EvictionsRefused, Phase::Failed, why),
+        DrainState::InProgress(next, awaits) => drain::evict(run, next, awaits),
+        DrainState::Impossible(why) => run.back_out(Outcome::EvictionsRefused, Phase::Failed, why),
     }
 }
 
 pub(super) fn acting(run: &mut Run<'_>) {
     // Whether it is committed comes first: after commit nothing is put back.
-    if taken::is_taken(run) {
+    if kured_commit::commit_if_locked(run) {
         return;
     }
     match run.action() {
         Ok(Action::Pod) => match run.action_pod() {
-            ActionPod::Unreadable => return run.look_again_in(SOON_SECONDS),
-            ActionPod::There(_) if run.status.offered_at.is_some() => return commit(run, "the action pod was created"),
-            ActionPod::There(pod) => {
+            ActionPod::Unreadable => return run.requeue_in(FAST_POLL_SECONDS),
+            ActionPod::Found(_) if run.status.offered_at.is_some() => return commit(run, "the action pod was created"),
+            ActionPod::Found(pod) => {
                 let why = format!("there is a pod {} that this run did not create", pod.metadata.full_name());
                 return run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
             }
             ActionPod::Missing => {}
         },
-        Ok(Action::External) if run.was_taken() => return commit(run, "the command was claimed"),
+        Ok(Action::External) if run.was_claimed() => return commit(run, "the command was claimed"),
         Ok(Action::External | Action::Kured) => {}
         Err(error) => return run.back_out(Outcome::ActionNotStarted, Phase::Failed, error.to_string()),
     }
-    let Some((node, findings)) = still_ours_to_do(run, Moment::Handover, true) else {
+    let Some((node, findings)) = check_preconditions(run, Moment::Handover, true) else {
         if run.status.halted_since.is_some() && run.status.phase == Phase::Acting {
             // Closing is no new act on the node: under a halt too nobody may act on what was granted.
-            if let Target::Here(node) = run.target() {
+            if let Target::Found(node) = run.target() {
                 let why = run.status.message.clone();
                 closing::is_closed(run, Some(node));
                 run.status.message = why;
@@ -121,10 +121,10 @@ pub(super) fn acting(run: &mut Run<'_>) {
         }
         return;
     };
-    if restamp(run, node) {
+    if update_owner_term(run, node) {
         return;
     }
-    let gates_pass = holds_up(run, &findings);
+    let gates_pass = gates_pass(run, &findings);
     mutant!(SkipsGatesAtHandover => let gates_pass = true);
     if !gates_pass || !stays_drained(run) {
         // A go that was given and not taken is withdrawn: the same write makes the claim fail.
@@ -134,16 +134,16 @@ pub(super) fn acting(run: &mut Run<'_>) {
         }
         return;
     }
-    if run.is_late() {
+    if run.is_past_deadline() {
         let limit = run.status.limits.as_ref().map_or(0, |limits| limits.handover_seconds);
         let why = match run.action() {
-            Ok(Action::Kured) => grant::late(run, limit),
+            Ok(Action::Kured) => grant::timeout_message(run, limit),
             Ok(Action::External) => format!("nobody claimed the command within {limit} s"),
             _ => format!("the action pod could not be created within {limit} s"),
         };
         return run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
     }
-    if run.is_kureds() {
+    if run.uses_kured() {
         return grant::hand_over(run, node);
     }
     hand_over(run, node);
@@ -154,20 +154,20 @@ fn stays_drained(run: &mut Run<'_>) -> bool {
     if run.strategy() != Strategy::Drain {
         return true;
     }
-    let why = match drain::back_again(run) {
+    let why = match drain::returned_pods(run) {
         None => "whether the node is still drained could not be read".to_owned(),
         Some(names) if names.is_empty() => return true,
-        Some(names) => format!("pods are on the node again: {}", few(&names)),
+        Some(names) => format!("pods are on the node again: {}", format_names(&names)),
     };
-    held_up_by(run, &why);
+    wait_while_blocked(run, &why);
     false
 }
 
 /// The first of them, and how many more.
-fn few(names: &[String]) -> String {
-    let more = names.len().saturating_sub(SHOWN);
+fn format_names(names: &[String]) -> String {
+    let more = names.len().saturating_sub(MAX_NAMED_PODS);
     let more = if more > 0 { format!(", and {more} more") } else { String::new() };
-    format!("{}{more}", names[..names.len().min(SHOWN)].join(", "))
+    format!("{}{more}", names[..names.len().min(MAX_NAMED_PODS)].join(", "))
 }
 
 /// The intent is written first; with it in the record, the act follows in the next step.
@@ -191,20 +191,20 @@ fn hand_over(run: &mut Run<'_>, node: &Node) {
             if external && !run.input.record.spec.command_waits {
                 // It is told to a person, and from then on he may have acted.
                 let text = format!("GO: act on {} now, then: maint done {}", run.node_name(), run.name());
-                run.tell(MessageKind::Go, "info", text);
+                run.notify(MessageKind::Go, "info", text);
                 return commit(run, "a person was told to act");
             }
         }
-        run.look_again_in(if external { LOOK_SECONDS.min(run.settings().go_seconds / 3) } else { 0 });
+        run.requeue_in(if external { POLL_SECONDS.min(run.settings().go_seconds / 3) } else { 0 });
         return;
     }
-    if failure::backs_out(run, &run.action_pod_name(), "the action pod could not be created") {
+    if failure::back_out_on_failure(run, &run.action_pod_name(), "the action pod could not be created") {
         return;
     }
     let boot_id = node.boot_id.clone();
     mutant!(ActsOnAnyBoot => let boot_id = String::new());
-    run.act(Act::CreateActionPod { name: run.action_pod_name(), node: run.node_name().to_owned(), boot_id });
-    run.look_again_in(SOON_SECONDS);
+    run.emit(Effect::CreateActionPod { name: run.action_pod_name(), node: run.node_name().to_owned(), boot_id });
+    run.requeue_in(FAST_POLL_SECONDS);
 }
 
 pub(super) fn commit(run: &mut Run<'_>, why: &str) {
@@ -216,39 +216,39 @@ pub(super) fn commit(run: &mut Run<'_>, why: &str) {
     run.enter(Phase::Returning, format!("committed: {why}"));
 }
 
-fn owner_now(run: &Run<'_>) -> Owner {
+fn current_owner(run: &Run<'_>) -> Owner {
     let term = run.input.term;
     mutant!(WritesTermZero => let term = 0);
     Owner { maintenance: run.uid().to_owned(), term }
 }
 
-fn cordon(run: &Run<'_>, node: &Node) -> Act {
-    Act::Cordon {
+fn cordon(run: &Run<'_>, node: &Node) -> Effect {
+    Effect::Cordon {
         node: node.metadata.name.clone(),
         resource_version: node.metadata.resource_version.clone(),
-        owner: owner_now(run),
+        owner: current_owner(run),
     }
 }
 
 /// A new leader writes its term into the owner annotation before it goes on. Under a halt that waits, and under one that
 /// cannot be read too: then nothing else is done either, and deadlines run on.
-fn restamp(run: &mut Run<'_>, node: &Node) -> bool {
+fn update_owner_term(run: &mut Run<'_>, node: &Node) -> bool {
     if node.owner().is_some_and(|owner| owner.term != run.input.term) && run.halt().is_free() {
-        run.act(cordon(run, node));
-        run.look_again_in(SOON_SECONDS);
+        run.emit(cordon(run, node));
+        run.requeue_in(FAST_POLL_SECONDS);
         return true;
     }
     false
 }
 
 /// What ends a run before commit, in order of precedence. `None`: it was decided here.
-fn still_ours_to_do<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Option<(&'a Node, Vec<Finding>)> {
-    if run.deleted() {
+fn check_preconditions<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Option<(&'a Node, Vec<Finding>)> {
+    if run.is_deleted() {
         run.back_out(Outcome::RecordDeleted, Phase::Cancelled, "the record was deleted");
         return None;
     }
-    if let Some(word) = &run.input.record.spec.cancel {
-        let why = format!("cancelled by {}", word.by);
+    if let Some(command) = &run.input.record.spec.cancel {
+        let why = format!("cancelled by {}", command.by);
         run.back_out(Outcome::Cancelled, Phase::Cancelled, why);
         return None;
     }
@@ -256,23 +256,23 @@ fn still_ours_to_do<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Op
         run.back_out(Outcome::ActionNotStarted, Phase::Failed, "the record has lost what it knew of the node");
         return None;
     }
-    if let Some(why) = run.said_too_early() {
+    if let Some(why) = run.early_command_error() {
         run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
         return None;
     }
     let node = match run.target() {
-        Target::Here(node) => node,
+        Target::Found(node) => node,
         Target::Gone => {
             run.back_out(Outcome::NodeReplaced, Phase::Failed, "the Node object is gone or another one");
             return None;
         }
         Target::Unknown => {
             // Nothing is written on what is not known; deadlines run on.
-            run.look_again_in(SOON_SECONDS);
+            run.requeue_in(FAST_POLL_SECONDS);
             return None;
         }
     };
-    if taken::booted_on_it(run, node) {
+    if kured_commit::commit_if_rebooted(run, node) {
         return None;
     }
     if run.has_new_boot(node) {
@@ -280,17 +280,17 @@ fn still_ours_to_do<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Op
         return None;
     }
     let findings = run.findings(moment);
-    run.keep_findings(&findings);
-    run.keep_waived();
-    if halted(run) {
+    run.store_findings(&findings);
+    run.store_overridden();
+    if pause_if_halted(run) {
         return None;
     }
-    if run.must_give_up_its_own_node() {
+    if run.must_back_out_of_own_node() {
         let why = "the pod of the leader that took over runs on the node: it only puts back";
         run.back_out_for(Reason::LeaderOnTarget.as_str(), Phase::Failed, why);
         return None;
     }
-    if let Standing::Said(by) = run.hold_on(node) {
+    if let Restriction::SetBy(by) = run.hold_on(node) {
         let cordon = if node.unschedulable { "its cordon stays" } else { "it is not cordoned" };
         let why = format!("{by} holds the node; {cordon}");
         run.back_out(Outcome::NodeOnHold, Phase::Cancelled, why);
@@ -300,12 +300,12 @@ fn still_ours_to_do<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Op
         cordon_lost(run, node);
         return None;
     }
-    if let Some(finding) = findings.iter().find(|finding| another_fails(finding)) {
+    if let Some(finding) = findings.iter().find(|finding| is_other_node_failure(finding)) {
         let why = finding.message.clone();
         run.back_out(Outcome::OtherNodeUnavailable, Phase::Failed, why);
         return None;
     }
-    if let Some(finding) = findings.iter().find(|finding| window_is_over(finding)) {
+    if let Some(finding) = findings.iter().find(|finding| is_window_closed(finding)) {
         let why = format!("{}; the next try is the next window", finding.message);
         run.back_out(Outcome::WindowClosed, Phase::Failed, why);
         return None;
@@ -316,9 +316,9 @@ fn still_ours_to_do<'a>(run: &mut Run<'a>, moment: Moment, cordoned: bool) -> Op
 fn rebooted_elsewhere(run: &mut Run<'_>, node: &Node) {
     run.status.intent = None;
     run.warn("the node booted anew before we acted (power loss, or a person)");
-    returned(run, node);
+    record_return(run, node);
     // In Cordoning there may be no cordon of ours yet: nobody took it off.
-    if !run.is_marked_ours(node) {
+    if !run.owns_node(node) {
         run.status.cordon_off_at = Some(Time::from(run.input.now));
     }
     run.enter(Phase::Verifying, "rebooted elsewhere; it is proven all the same");
@@ -327,7 +327,7 @@ fn rebooted_elsewhere(run: &mut Run<'_>, node: &Node) {
 
 /// Our cordon, or the one that was there before and that a person had let stay.
 fn still_cordoned(run: &Run<'_>, node: &Node) -> bool {
-    run.is_our_cordon(node) || (run.was_unschedulable() && node.unschedulable && run.is_marked_ours(node))
+    run.owns_cordon(node) || (run.was_unschedulable() && node.unschedulable && run.owns_node(node))
 }
 
 fn cordon_lost(run: &mut Run<'_>, node: &Node) {
@@ -337,7 +337,7 @@ fn cordon_lost(run: &mut Run<'_>, node: &Node) {
 
 /// Another node is away or going: only this puts everything back at once. A foreign or unreadable lock, pressure, and
 /// whatever is unknown wait until the handover timeout like any other block.
-fn another_fails(finding: &Finding) -> bool {
+fn is_other_node_failure(finding: &Finding) -> bool {
     finding.status == Status::Block
         && matches!(
             finding.reason,
@@ -347,21 +347,21 @@ fn another_fails(finding: &Finding) -> bool {
 }
 
 /// The window's hard stop has passed. Whether it has while clocks differ is not known, and waits like any unknown.
-fn window_is_over(finding: &Finding) -> bool {
+fn is_window_closed(finding: &Finding) -> bool {
     finding.status == Status::Block && finding.gate == GateId::Window
 }
 
 /// Under a halt nothing of ours happens, and no deadline passes: they are moved by the length of the halt.
-fn halted(run: &mut Run<'_>) -> bool {
+fn pause_if_halted(run: &mut Run<'_>) -> bool {
     let now = run.input.now;
-    if let Standing::Said(by) = run.halt() {
+    if let Restriction::SetBy(by) = run.halt() {
         run.withdraw();
         if run.status.halted_since.is_none() {
             run.status.halted_since = Some(Time::from(now));
             run.status.message = format!("halted by {by}: the node is left as it is until unhalt or cancel");
             run.note(run.status.message.clone());
         }
-        run.look_again_in(LOOK_SECONDS);
+        run.requeue_in(POLL_SECONDS);
         return true;
     }
     if let Some(since) = run.status.halted_since.take().as_ref().and_then(Time::instant) {
@@ -377,41 +377,41 @@ fn halted(run: &mut Run<'_>) -> bool {
 }
 
 /// Whether the gates agree. While they do not: no eviction, no act; after the limit everything is put back.
-fn holds_up(run: &mut Run<'_>, findings: &[Finding]) -> bool {
+fn gates_pass(run: &mut Run<'_>, findings: &[Finding]) -> bool {
     if let Some(worst) = Run::worst(findings) {
         let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
-        held_up_by(run, &why);
+        wait_while_blocked(run, &why);
         return false;
     }
     // The gate reads the same documents; should the two ever differ, the careful one counts.
-    if let Standing::Unreadable(why) = run.halt() {
-        held_up_by(run, &why);
+    if let Restriction::Unreadable(why) = run.halt() {
+        wait_while_blocked(run, &why);
         return false;
     }
     if let Err(why) = run.hold_lock() {
-        held_up_by(run, &why);
-        run.look_again_in(SOON_SECONDS);
+        wait_while_blocked(run, &why);
+        run.requeue_in(FAST_POLL_SECONDS);
         return false;
     }
     run.status.blocked_since = None;
     true
 }
 
-fn held_up_by(run: &mut Run<'_>, why: &str) {
+fn wait_while_blocked(run: &mut Run<'_>, why: &str) {
     let now = run.input.now;
     let limit = run.status.limits.as_ref().map_or(0, |limits| limits.handover_seconds);
     let since = run.status.blocked_since.as_ref().and_then(Time::instant).unwrap_or(now);
     run.status.blocked_since = Some(Time::from(since));
-    if now >= after(since, limit) || run.is_late() {
+    if now >= after(since, limit) || run.is_past_deadline() {
         let text = format!("gates did not agree within {limit} s: {why}");
         run.back_out(Outcome::HandoverTimeout, Phase::Failed, text);
     } else {
-        run.look_again_in(LOOK_SECONDS);
+        run.requeue_in(POLL_SECONDS);
     }
 }
 
 /// Records the node's return.
-pub(super) fn returned(run: &mut Run<'_>, node: &Node) {
+pub(super) fn record_return(run: &mut Run<'_>, node: &Node) {
     run.status.returned_at = Some(Time::from(run.input.now));
     if let Some(record) = &mut run.status.node {
         record.boot_id_after.clone_from(&node.boot_id);

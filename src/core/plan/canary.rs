@@ -3,9 +3,9 @@
 //! An attempt is written before its pod is created, and its end before its pod is deleted. The pod has one name for the
 //! whole run and says which attempt it is; whatever has that name and is not the attempt at work is deleted.
 
-use super::Act;
+use super::Effect;
 use super::back_out::LATE_CREATE_SECONDS;
-use super::run::{Run, SOON_SECONDS};
+use super::run::{FAST_POLL_SECONDS, Run};
 use crate::api::record::{CanaryRecord, CanaryResult};
 use crate::api::{Phase, Reason, Time, after, names};
 use crate::facts::{CanaryPod, Item, Node, Source};
@@ -17,7 +17,7 @@ const MAX_MESSAGE: usize = 400;
 
 /// What is known of the pod of that name.
 #[derive(Clone, Copy)]
-enum Found<'a> {
+enum CanaryPodState<'a> {
     Unreadable,
     Missing,
     /// That of the latest attempt.
@@ -33,34 +33,34 @@ fn mark(run: &Run<'_>) -> String {
     format!("{}/{}", run.uid(), run.status.canary.as_ref().map_or(0, |canary| canary.attempt))
 }
 
-fn find<'a>(run: &Run<'a>) -> Found<'a> {
+fn find<'a>(run: &Run<'a>) -> CanaryPodState<'a> {
     let Some(pods) = run.current(&run.input.facts.canary_pods, CanaryPod::SPEC.max_age_seconds) else {
-        return Found::Unreadable;
+        return CanaryPodState::Unreadable;
     };
     let name = pod_name(run);
     let found = pods.iter().find_map(|item| match item {
         Item::Good(pod) if pod.metadata.name == name => {
             let latest = pod.metadata.annotations.get(names::ANNOTATION_CANARY) == Some(&mark(run));
-            Some(if latest { Found::Latest(pod) } else { Found::Earlier(pod) })
+            Some(if latest { CanaryPodState::Latest(pod) } else { CanaryPodState::Earlier(pod) })
         }
-        Item::Malformed(bad) if bad.object.ends_with(&format!("/{name}")) => Some(Found::Unreadable),
+        Item::Malformed(bad) if bad.object.ends_with(&format!("/{name}")) => Some(CanaryPodState::Unreadable),
         _ => None,
     });
-    found.unwrap_or(Found::Missing)
+    found.unwrap_or(CanaryPodState::Missing)
 }
 
 /// The attempt that still speaks for the node.
-fn standing<'r>(run: &'r Run<'_>, node: &Node) -> Option<&'r CanaryRecord> {
-    let called_off = |canary: &CanaryRecord| canary.ended_at.is_some() && canary.reason.is_empty();
-    run.status.canary.as_ref().filter(|canary| canary.boot_id == node.boot_id && !canary.resumed && !called_off(canary))
+fn current_attempt<'r>(run: &'r Run<'_>, node: &Node) -> Option<&'r CanaryRecord> {
+    let aborted = |canary: &CanaryRecord| canary.ended_at.is_some() && canary.reason.is_empty();
+    run.status.canary.as_ref().filter(|canary| canary.boot_id == node.boot_id && !canary.resumed && !aborted(canary))
 }
 
 /// Verifying, and all else is green: true where the run may go on. Else the canary is at work, or holds the run.
 pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
     let enabled = run.input.settings.canary.enabled;
-    match standing(run, node).cloned() {
+    match current_attempt(run, node).cloned() {
         None if !enabled => return true,
-        None => begin(run, node),
+        None => start_attempt(run, node),
         Some(canary) if canary.ended_at.is_none() => {}
         Some(canary) if canary.reason == Reason::Passed.as_str() => return true,
         Some(canary) => {
@@ -69,14 +69,14 @@ pub(super) fn has_passed(run: &mut Run<'_>, node: &Node) -> bool {
         }
     }
     run.status.message = format!("all gates are green; waits for the canary, pod {}/{}", names::CANARY, pod_name(run));
-    if enabled && matches!(find(run), Found::Missing) {
-        run.act(Act::CreateCanaryPod { name: pod_name(run), node: run.node_name().to_owned(), mark: mark(run) });
+    if enabled && matches!(find(run), CanaryPodState::Missing) {
+        run.emit(Effect::CreateCanaryPod { name: pod_name(run), node: run.node_name().to_owned(), mark: mark(run) });
     }
-    run.look_again_in(SOON_SECONDS);
+    run.requeue_in(FAST_POLL_SECONDS);
     false
 }
 
-fn begin(run: &mut Run<'_>, node: &Node) {
+fn start_attempt(run: &mut Run<'_>, node: &Node) {
     let attempt = run.status.canary.as_ref().map_or(0, |canary| canary.attempt).saturating_add(1);
     let deadline = Time::from(after(run.input.now, run.input.settings.canary.timeout_seconds));
     let (boot_id, message) = (node.boot_id.clone(), format!("canary started, with time until {deadline}"));
@@ -85,23 +85,24 @@ fn begin(run: &mut Run<'_>, node: &Node) {
 }
 
 /// Ends the attempt at work if its pod has ended, its time is over, or nobody waits for it any more.
-pub(super) fn judge(run: &mut Run<'_>) {
+pub(super) fn evaluate(run: &mut Run<'_>) {
     let Some(canary) = run.status.canary.clone().filter(|canary| canary.ended_at.is_none()) else { return };
     let late = canary.deadline.instant().is_none_or(|deadline| run.input.now >= deadline);
     let (reason, message, result) = match find(run) {
-        Found::Latest(pod) if matches!(pod.phase.as_str(), "Succeeded" | "Failed") => {
+        CanaryPodState::Latest(pod) if matches!(pod.phase.as_str(), "Succeeded" | "Failed") => {
             let result = serde_json::from_str::<CanaryResult>(&pod.output).ok();
-            let said = result.as_ref().map_or_else(|| format!("no result, {}", state(pod)), ToString::to_string);
+            let summary =
+                result.as_ref().map_or_else(|| format!("no result, {}", describe_pod(pod)), ToString::to_string);
             let max_lost = run.input.settings.canary.max_lost;
             if pod.phase == "Succeeded" && result.as_ref().is_some_and(|result| result.passes(max_lost)) {
-                (Reason::Passed.as_str(), format!("canary passed: {said}"), result)
+                (Reason::Passed.as_str(), format!("canary passed: {summary}"), result)
             } else {
-                (Reason::CanaryFailed.as_str(), format!("canary failed: {said}"), result)
+                (Reason::CanaryFailed.as_str(), format!("canary failed: {summary}"), result)
             }
         }
         _ if run.input.record.phase() != Phase::Verifying => ("", "canary called off".to_owned(), None),
         found if late => {
-            (Reason::CanaryTimedOut.as_str(), format!("canary did not end in time: {}", stuck(found)), None)
+            (Reason::CanaryTimedOut.as_str(), format!("canary did not end in time: {}", timeout_cause(found)), None)
         }
         _ => return,
     };
@@ -111,25 +112,25 @@ pub(super) fn judge(run: &mut Run<'_>) {
     run.status.canary = Some(CanaryRecord { ended_at, reason: reason.to_owned(), message, result, ..canary });
 }
 
-fn state(pod: &CanaryPod) -> String {
-    let why = if pod.why.is_empty() { String::new() } else { format!(" ({})", pod.why.join(": ").trim()) };
+fn describe_pod(pod: &CanaryPod) -> String {
+    let why = if pod.reasons.is_empty() { String::new() } else { format!(" ({})", pod.reasons.join(": ").trim()) };
     format!("its pod is {}{why}", pod.phase)
 }
 
-fn stuck(found: Found<'_>) -> String {
+fn timeout_cause(found: CanaryPodState<'_>) -> String {
     match found {
-        Found::Latest(pod) => state(pod),
-        Found::Earlier(pod) => format!("pod {} of an earlier attempt does not go", pod.metadata.full_name()),
-        Found::Unreadable => format!("the pods of namespace {} could not be read", names::CANARY),
-        Found::Missing => {
+        CanaryPodState::Latest(pod) => describe_pod(pod),
+        CanaryPodState::Earlier(pod) => format!("pod {} of an earlier attempt does not go", pod.metadata.full_name()),
+        CanaryPodState::Unreadable => format!("the pods of namespace {} could not be read", names::CANARY),
+        CanaryPodState::Missing => {
             "its pod could not be created; is deploy/canary applied? maint's log has the answer".to_owned()
         }
     }
 }
 
 /// Whether the run is held for its canary, which green gates do not heal.
-pub(super) fn holds(run: &Run<'_>, node: &Node) -> bool {
-    standing(run, node).is_some_and(|canary| canary.ended_at.is_some() && canary.reason == run.status.outcome)
+pub(super) fn is_holding_run(run: &Run<'_>, node: &Node) -> bool {
+    current_attempt(run, node).is_some_and(|canary| canary.ended_at.is_some() && canary.reason == run.status.outcome)
 }
 
 /// `maint resume`: what failed is tried anew.
@@ -141,12 +142,12 @@ pub(super) fn resume(run: &mut Run<'_>) {
 
 /// Deletes a pod that has nothing more to tell; false while there is one, or may be.
 fn delete(run: &mut Run<'_>) -> bool {
-    let at_work = run.status.canary.as_ref().is_some_and(|canary| canary.ended_at.is_none());
+    let running = run.status.canary.as_ref().is_some_and(|canary| canary.ended_at.is_none());
     match find(run) {
-        Found::Unreadable => false,
-        Found::Latest(_) if at_work => false,
-        Found::Latest(pod) | Found::Earlier(pod) if pod.metadata.deletion_timestamp.is_none() => {
-            run.act(Act::DeleteCanaryPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
+        CanaryPodState::Unreadable => false,
+        CanaryPodState::Latest(_) if running => false,
+        CanaryPodState::Latest(pod) | CanaryPodState::Earlier(pod) if pod.metadata.deletion_timestamp.is_none() => {
+            run.emit(Effect::DeleteCanaryPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
             false
         }
         _ => true,

@@ -4,21 +4,21 @@
 //! once kured has asked again since and heard no, since its looks come one after the other, or its process is another
 //! one, or the node booted.
 
-use super::grant::id_of;
-use super::lock::{LOOK_AT_LOCK, Released};
-use super::run::{Run, SOON_SECONDS};
-use crate::api::record::Closing;
-use crate::api::{MessageKind, QuestionSource, Time, after};
+use super::grant::process_id;
+use super::lock::{LOCK_HINT, Released};
+use super::run::{FAST_POLL_SECONDS, Run};
+use crate::api::record::WithdrawnGrant;
+use crate::api::{MessageKind, QueryOrigin, Time, after};
 use crate::facts::Node;
-use crate::kured::Places;
+use crate::kured::LockLocations;
 use crate::mutant;
 
 /// How long our hold of the lock must have lasted before a question from an address that is not kured's counts.
-const ELSEWHERE_SECONDS: i64 = 15 * 60;
+const FOREIGN_QUERY_DELAY_SECONDS: i64 = 15 * 60;
 
 impl Run<'_> {
     /// A wait has a limit: a person is told once that what was withdrawn is still not closed, or not known to be over.
-    pub(super) fn tell_if_slow(&mut self, kind: MessageKind, severity: &str, what: &str) {
+    pub(super) fn notify_if_closing_is_slow(&mut self, kind: MessageKind, severity: &str, what: &str) {
         let limit = self.status.limits.as_ref().map_or(0, |limits| limits.handover_seconds);
         let since = self.status.step_started_at.as_ref().and_then(Time::instant);
         let late = since.is_none_or(|since| self.input.now >= after(since, limit));
@@ -26,33 +26,33 @@ impl Run<'_> {
         if late && !self.status.warnings.contains(&warning) {
             self.warn(warning);
             let text = format!("{}: {what}. Look: maint show {}", self.node_name(), self.name());
-            self.tell(kind, severity, text);
+            self.notify(kind, severity, text);
         }
     }
 
     /// Whether nobody can act on a withdrawn grant any more.
-    pub(super) fn is_spent(&self, closing: &Closing, node: Option<&Node>) -> bool {
+    pub(super) fn is_spent(&self, closing: &WithdrawnGrant, node: Option<&Node>) -> bool {
         let Some(node) = node else { return true };
         if self.has_new_boot(node) {
             return true;
         }
-        let asked = self.asked().filter(|asked| asked.epoch >= closing.epoch);
-        let heard = asked.is_some_and(|asked| match asked.source {
-            QuestionSource::Kured => true,
+        let query = self.last_query().filter(|query| query.epoch >= closing.epoch);
+        let queried = query.is_some_and(|query| match query.source {
+            QueryOrigin::Kured => true,
             // It may be forged, or its sender's address was rewritten on the way.
-            QuestionSource::Elsewhere => closing
+            QueryOrigin::Elsewhere => closing
                 .taken_at
                 .as_ref()
                 .and_then(Time::instant)
-                .is_some_and(|taken| self.input.now >= after(taken, ELSEWHERE_SECONDS)),
+                .is_some_and(|taken| self.input.now >= after(taken, FOREIGN_QUERY_DELAY_SECONDS)),
         });
-        heard || self.is_another_process(closing)
+        queried || self.was_kured_replaced(closing)
     }
 
     /// None of the processes that may have heard the `go` is left, and a kubelet that works runs another one.
-    fn is_another_process(&self, closing: &Closing) -> bool {
+    fn was_kured_replaced(&self, closing: &WithdrawnGrant) -> bool {
         let Some(pods) = self.kured_pods() else { return false };
-        let left = closing.pod.split(',').any(|id| pods.iter().any(|pod| id_of(pod) == id));
+        let left = closing.pod.split(',').any(|id| pods.iter().any(|pod| process_id(pod) == id));
         !closing.pod.is_empty() && !left && pods.iter().any(|pod| pod.is_ready())
     }
 
@@ -69,21 +69,21 @@ impl Run<'_> {
 
     /// Takes back what was offered. With action kured it is closed from then on.
     pub(super) fn withdraw(&mut self) {
-        if self.status.intent.take().is_some() && self.is_kureds() {
-            self.begin_closing(false);
+        if self.status.intent.take().is_some() && self.uses_kured() {
+            self.start_closing(false);
         }
     }
 
-    pub(super) fn begin_closing(&mut self, used: bool) {
+    pub(super) fn start_closing(&mut self, used: bool) {
         self.raise_epoch();
         let kured = self.kured_mut();
         let (epoch, pod) = (kured.ask_epoch, kured.pod.clone());
-        kured.closing = Some(Closing { taken_at: None, epoch, pod, used });
+        kured.closing = Some(WithdrawnGrant { taken_at: None, epoch, pod, used });
         self.note("what kured was granted is taken back");
     }
 
-    pub(super) fn note_taken(&mut self) {
-        let (now, pods) = (Time::from(self.input.now), self.kured_pods_line());
+    pub(super) fn record_lock_taken(&mut self) {
+        let (now, pods) = (Time::from(self.input.now), self.kured_pod_ids());
         if let Some(closing) = self.status.kured.as_mut().and_then(|kured| kured.closing.as_mut()) {
             closing.taken_at.get_or_insert(now);
             if closing.pod.is_empty() {
@@ -99,37 +99,37 @@ impl Run<'_> {
 pub(super) fn is_closed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     let Some(closing) = run.closing().cloned() else { return true };
     mutant!(NeverCloses => return true);
-    if matches!(run.locks(), Places::NotInstalled) || run.is_spent(&closing, node) {
+    if matches!(run.locks(), LockLocations::NotInstalled) || run.is_spent(&closing, node) {
         return true;
     }
-    let ours = run.our_hold();
+    let ours = run.lock_hold();
     if ours.held {
-        run.note_taken();
+        run.record_lock_taken();
         if !closing.used {
             return true;
         }
         run.status.message = format!("waits {}: it gave its lock up and may still be at work", run.until_spent());
     } else {
         let why =
-            ours.why_not.map_or_else(|| "its lock is being taken".to_owned(), |why| format!("{why} ({LOOK_AT_LOCK})"));
+            ours.blocker.map_or_else(|| "its lock is being taken".to_owned(), |why| format!("{why} ({LOCK_HINT})"));
         run.status.message = format!("closes what kured was granted; the node stays cordoned meanwhile: {why}");
-        run.acts.extend(ours.take);
+        run.effects.extend(ours.take);
     }
-    run.look_again_in(SOON_SECONDS);
+    run.requeue_in(FAST_POLL_SECONDS);
     false
 }
 
 /// A grant that was withdrawn earlier: spent, and our hold given back, before there is another one.
-pub(super) fn reopened(run: &mut Run<'_>, node: &Node) -> bool {
+pub(super) fn can_grant_again(run: &mut Run<'_>, node: &Node) -> bool {
     let Some(closing) = run.closing().cloned() else { return true };
     if !run.is_spent(&closing, Some(node)) {
         if is_closed(run, Some(node)) {
             run.status.message = format!("kured's lock is ours {}", run.until_spent());
         }
-        run.look_again_in(SOON_SECONDS);
+        run.requeue_in(FAST_POLL_SECONDS);
         return false;
     }
-    if !is_without_us(run) {
+    if !ensure_lock_released(run) {
         return false;
     }
     run.kured_mut().closing = None;
@@ -137,16 +137,16 @@ pub(super) fn reopened(run: &mut Run<'_>, node: &Node) -> bool {
 }
 
 /// Nothing of ours is in kured's lock: with a hold of ours in it a grant would be worth nothing.
-pub(super) fn is_without_us(run: &mut Run<'_>) -> bool {
+pub(super) fn ensure_lock_released(run: &mut Run<'_>) -> bool {
     match run.release_lock() {
         Ok(Released::Nothing) => true,
-        Ok(Released::Asked) => {
-            run.look_again_in(0);
+        Ok(Released::Requested) => {
+            run.requeue_in(0);
             false
         }
         Err(why) => {
             run.status.message = format!("waits: {why}");
-            run.look_again_in(SOON_SECONDS);
+            run.requeue_in(FAST_POLL_SECONDS);
             false
         }
     }

@@ -1,7 +1,7 @@
 //! An action that fails: what the record keeps of it, and how an operator aborts or retries it.
 
-use super::Act;
-use super::run::{ActionPod, Run, SOON_SECONDS};
+use super::Effect;
+use super::run::{ActionPod, FAST_POLL_SECONDS, Run};
 use crate::api::record::{ActionFailure, Maintenance};
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, after};
 use crate::facts::{Cause, Diagnosis, Node, Pod};
@@ -53,9 +53,9 @@ fn failure(pod: &Pod, exit_code: Option<i64>, cause: Cause) -> ActionFailure {
 }
 
 /// Before commit: backs out if this pod was rejected, cannot start or has failed.
-pub(super) fn backs_out(run: &mut Run<'_>, name: &str, summary: &str) -> bool {
+pub(super) fn back_out_on_failure(run: &mut Run<'_>, name: &str, summary: &str) -> bool {
     let failure = match (run.own_pod(name), run.input.rejection) {
-        (ActionPod::There(pod), _) => of_pod(run, pod),
+        (ActionPod::Found(pod), _) => of_pod(run, pod),
         (ActionPod::Missing, Some(rejection)) if rejection.pod == name && rejection.count >= MAX_REJECTIONS => {
             let output = tail(&rejection.message, OUTPUT_CHARS);
             Some(ActionFailure { reason: "Rejected".to_owned(), output, ..ActionFailure::default() })
@@ -71,7 +71,7 @@ pub(super) fn backs_out(run: &mut Run<'_>, name: &str, summary: &str) -> bool {
 /// After commit: the failure that the action reports, if any.
 fn reported(run: &Run<'_>) -> Option<ActionFailure> {
     match (run.action().ok()?, run.action_pod()) {
-        (Action::Pod, ActionPod::There(pod)) => of_pod(run, pod),
+        (Action::Pod, ActionPod::Found(pod)) => of_pod(run, pod),
         (Action::Pod, _) => None,
         (Action::External, _) => {
             let spec = &run.input.record.spec;
@@ -89,7 +89,7 @@ fn reported(run: &Run<'_>) -> Option<ActionFailure> {
 }
 
 /// Whether a reboot that is under way ends a command like this too.
-fn may_be_the_reboot(failure: &ActionFailure) -> bool {
+fn may_be_caused_by_reboot(failure: &ActionFailure) -> bool {
     match (failure.reason.as_str(), failure.exit_code) {
         ("OOMKilled", _) => false,
         // `timeout` gave up on a connection; SIGHUP, SIGKILL, SIGPIPE or SIGTERM; ssh lost its connection.
@@ -100,7 +100,7 @@ fn may_be_the_reboot(failure: &ActionFailure) -> bool {
 }
 
 /// Returning: saves a failure of the action, and holds the run if no reboot can be expected. True if it is held.
-pub(super) fn holds(run: &mut Run<'_>, node: &Node) -> bool {
+pub(super) fn hold_on_failure(run: &mut Run<'_>, node: &Node) -> bool {
     if run.status.reboots && run.has_new_boot(node) {
         return false;
     }
@@ -108,14 +108,14 @@ pub(super) fn holds(run: &mut Run<'_>, node: &Node) -> bool {
     let Some(failure) = run.status.action_failure.clone().or_else(|| reported(run)) else { return false };
     run.status.action_failure = Some(failure.clone());
     let why = format!("the action reported failure: {failure}");
-    if run.is_kureds() {
+    if run.uses_kured() {
         // kured still holds its lock. After its restart it releases the lock and gets one more grant.
         if is_new {
             report_kured(run, &failure);
         }
         return false;
     }
-    if !run.status.reboots || !may_be_the_reboot(&failure) {
+    if !run.status.reboots || !may_be_caused_by_reboot(&failure) {
         run.warn(&why);
         run.hold(Outcome::ActionFailed.as_str(), "critical", why);
         return true;
@@ -142,7 +142,7 @@ fn report_kured(run: &mut Run<'_>, failure: &ActionFailure) {
     );
     run.status.message = text.clone();
     run.warn(&text);
-    run.tell(MessageKind::Incident, "warning", text);
+    run.notify(MessageKind::Incident, "warning", text);
 }
 
 /// Whether `maint cancel --accept` ends a run that still waits for its reboot.
@@ -162,33 +162,33 @@ pub fn can_retry(record: &Maintenance) -> bool {
 }
 
 /// Held: deletes a pod that could not start, or it might reboot the node after an abort. True until that is certain.
-pub(super) fn stops_pending_pod(run: &mut Run<'_>) -> bool {
+pub(super) fn delete_pending_pod(run: &mut Run<'_>) -> bool {
     match run.action_pod() {
         _ if run.status.action_failure.is_none() => return false,
-        ActionPod::There(pod) if pod.phase == "Pending" && !pod.is_ending() => delete(run, pod),
+        ActionPod::Found(pod) if pod.phase == "Pending" && !pod.is_terminating() => delete(run, pod),
         ActionPod::Unreadable => {}
         _ => return false,
     }
-    run.look_again_in(SOON_SECONDS);
+    run.requeue_in(FAST_POLL_SECONDS);
     true
 }
 
 /// Held: deletes the failed pod and goes back to Acting, where all gates are evaluated again.
 pub(super) fn retry(run: &mut Run<'_>, by: &str) {
     match run.action_pod() {
-        ActionPod::There(pod) if !pod.is_ending() => delete(run, pod),
-        ActionPod::There(_) | ActionPod::Unreadable => {}
+        ActionPod::Found(pod) if !pod.is_terminating() => delete(run, pod),
+        ActionPod::Found(_) | ActionPod::Unreadable => {}
         ActionPod::Missing => {
-            run.heard_resume();
+            run.acknowledge_resume();
             let status = &mut run.status;
             (status.committed_at, status.offered_at, status.intent, status.action_failure) = (None, None, None, None);
             status.outcome.clear();
             run.enter(Phase::Acting, format!("{by} resumed the run: retrying the action"));
         }
     }
-    run.look_again_in(SOON_SECONDS);
+    run.requeue_in(FAST_POLL_SECONDS);
 }
 
 fn delete(run: &mut Run<'_>, pod: &Pod) {
-    run.act(Act::DeleteActionPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
+    run.emit(Effect::DeleteActionPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
 }

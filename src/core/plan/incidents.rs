@@ -2,7 +2,7 @@
 
 use jiff::Timestamp;
 
-use super::kept::finding_of;
+use super::persist::finding_of;
 use super::run::Run;
 use crate::api::record::{Incident, IncidentKind, Maintenance, MaintenanceStatus, OutboxEntry};
 use crate::api::{MessageKind, Phase, Time};
@@ -103,7 +103,7 @@ fn started_at(status: &MaintenanceStatus) -> Option<Timestamp> {
 
 fn notify(run: &mut Run<'_>, severity: &str, what: &str) {
     let text = format!("During the maintenance of {}, {what}. Details: maint show {}", run.node_name(), run.name());
-    run.tell(MessageKind::Incident, severity, text);
+    run.notify(MessageKind::Incident, severity, text);
 }
 
 /// The notification of a leader that loses the API during this run. It cannot be queued in the record, so it is sent

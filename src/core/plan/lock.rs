@@ -2,22 +2,22 @@
 //!
 //! Where several DaemonSets run kured (pools of nodes), all their locks are meant: any of them may let a node go down.
 
-use super::Act;
-use super::act::{LockChange, SetLock};
-use super::run::{LOOK_SECONDS, Run, SOON_SECONDS};
+use super::Effect;
+use super::effect::{LockChange, SetLock};
+use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run};
 use crate::api::{MessageKind, Phase, Time};
 use crate::facts::{DaemonSet, Node, Observation};
-use crate::kured::{Place, Places, hold, places};
+use crate::kured::{LockLocation, LockLocations, find_locks, hold};
 use crate::mutant;
 
 /// Command that shows who holds kured's lock.
-pub(super) const LOOK_AT_LOCK: &str = "look: maint lock show";
+pub(super) const LOCK_HINT: &str = "look: maint lock show";
 /// Stands behind the message of a record that is over and still has something in the cluster.
-const STILL: &str = "; still: ";
+const CLEANUP_SEPARATOR: &str = "; still: ";
 
 /// Whether kured's lock names the target.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(super) enum Named {
+pub(super) enum LockNamesTarget {
     /// kured is not installed: there is no lock.
     NoLock,
     /// It does not.
@@ -29,32 +29,32 @@ pub(super) enum Named {
 }
 
 /// Our own entries in kured's lock.
-pub(super) struct Ours {
+pub(super) struct LockHold {
     /// No kured can take the lock, thanks to us.
     pub(super) held: bool,
     /// What would make it so, as far as it can be done now.
-    pub(super) take: Vec<Act>,
+    pub(super) take: Vec<Effect>,
     /// Why it cannot be done now.
-    pub(super) why_not: Option<String>,
+    pub(super) blocker: Option<String>,
 }
 
 impl Run<'_> {
     /// kured's locks, as fresh as a decision needs.
-    pub(super) fn locks(&self) -> Places {
+    pub(super) fn locks(&self) -> LockLocations {
         let daemon_sets = &self.input.facts.daemon_sets;
         let known = matches!(daemon_sets, Observation::Known { .. });
         if known && self.current(daemon_sets, <DaemonSet as crate::facts::Source>::SPEC.max_age_seconds).is_none() {
-            return Places::Unreadable("the DaemonSets were read too long ago".to_owned());
+            return LockLocations::Unreadable("the DaemonSets were read too long ago".to_owned());
         }
-        places(self.input.facts)
+        find_locks(self.input.facts)
     }
 
     /// Whether kured's lock names the target.
-    pub(super) fn lock_names_target(&self) -> Named {
+    pub(super) fn lock_names_target(&self) -> LockNamesTarget {
         let found = match self.locks() {
-            Places::NotInstalled => return Named::NoLock,
-            Places::Unreadable(why) => return Named::Unknown(why),
-            Places::Found(found) => found,
+            LockLocations::NotInstalled => return LockNamesTarget::NoLock,
+            LockLocations::Unreadable(why) => return LockNamesTarget::Unknown(why),
+            LockLocations::Found(found) => found,
         };
         let mut unknown = None;
         for place in &found {
@@ -62,42 +62,42 @@ impl Run<'_> {
                 Ok(lock) => {
                     let mut entries = lock.iter().flat_map(|lock| &lock.entries);
                     if let Some(entry) = entries.find(|entry| entry.node_id == self.node_name()) {
-                        return Named::Yes(entry.created.map(|at| at.to_string()).unwrap_or_default());
+                        return LockNamesTarget::Yes(entry.created.map(|at| at.to_string()).unwrap_or_default());
                     }
                 }
                 Err(error) => unknown = Some(format!("kured's lock on {} {error}", place.object())),
             }
         }
-        unknown.map_or(Named::No, Named::Unknown)
+        unknown.map_or(LockNamesTarget::No, LockNamesTarget::Unknown)
     }
 
     /// Our entries in kured's lock.
-    pub(super) fn our_hold(&self) -> Ours {
-        let mut ours = Ours { held: true, take: Vec::new(), why_not: None };
+    pub(super) fn lock_hold(&self) -> LockHold {
+        let mut lock_hold = LockHold { held: true, take: Vec::new(), blocker: None };
         match self.locks() {
             // Nobody can take what is not there.
-            Places::NotInstalled => {}
-            Places::Unreadable(why) => {
-                ours.held = false;
-                ours.why_not = Some(why);
+            LockLocations::NotInstalled => {}
+            LockLocations::Unreadable(why) => {
+                lock_hold.held = false;
+                lock_hold.blocker = Some(why);
             }
-            Places::Found(found) => {
+            LockLocations::Found(found) => {
                 for place in &found {
                     match hold::take(place, self.node_name(), self.uid(), self.input.now) {
                         Ok(None) => {}
                         Ok(Some(text)) => {
-                            ours.held = false;
-                            ours.take.push(change(place, Some(text), LockChange::Take));
+                            lock_hold.held = false;
+                            lock_hold.take.push(change(place, Some(text), LockChange::Take));
                         }
                         Err(why) => {
-                            ours.held = false;
-                            ours.why_not = Some(format!("{why} on {}", place.object()));
+                            lock_hold.held = false;
+                            lock_hold.blocker = Some(format!("{why} on {}", place.object()));
                         }
                     }
                 }
             }
         }
-        ours
+        lock_hold
     }
 
     /// With another action than kured: whether no kured can act meanwhile. What can be done about it is asked for.
@@ -105,35 +105,35 @@ impl Run<'_> {
     /// # Errors
     /// Why it is not so yet.
     pub(super) fn hold_lock(&mut self) -> Result<(), String> {
-        if self.is_kureds() {
+        if self.uses_kured() {
             return Ok(());
         }
-        let ours = self.our_hold();
-        self.note_hold(&ours);
-        if ours.held {
+        let lock_hold = self.lock_hold();
+        self.note_hold(&lock_hold);
+        if lock_hold.held {
             return Ok(());
         }
-        let why = ours.why_not.map_or_else(
+        let why = lock_hold.blocker.map_or_else(
             || "kured's lock is being taken".to_owned(),
-            |why| format!("kured's lock cannot be taken: {why} ({LOOK_AT_LOCK})"),
+            |why| format!("kured's lock cannot be taken: {why} ({LOCK_HINT})"),
         );
-        self.acts.extend(ours.take);
+        self.effects.extend(lock_hold.take);
         Err(why)
     }
 
     /// Notes once that we hold the lock, and warns once if it went.
-    fn note_hold(&mut self, ours: &Ours) {
-        let installed = !matches!(self.locks(), Places::NotInstalled);
+    fn note_hold(&mut self, lock_hold: &LockHold) {
+        let installed = !matches!(self.locks(), LockLocations::NotInstalled);
         let before = self.status.kured.as_ref().is_some_and(|kured| kured.held_since.is_some());
-        if ours.held && installed && !before {
+        if lock_hold.held && installed && !before {
             let now = Time::from(self.input.now);
             self.kured_mut().held_since = Some(now);
-        } else if !ours.take.is_empty() && !before {
+        } else if !lock_hold.take.is_empty() && !before {
             // Written before it is taken, so that whoever comes after a crash looks for it.
             self.kured_mut();
         }
-        if !ours.held && before {
-            self.warn(match &ours.why_not {
+        if !lock_hold.held && before {
+            self.warn(match &lock_hold.blocker {
                 None => "our hold of kured's lock went while the run was in flight; it is taken again".to_owned(),
                 Some(why) => {
                     format!(
@@ -155,27 +155,27 @@ impl Run<'_> {
         }
         if self.status.kured.as_ref().is_some_and(|kured| kured.seen_lock.is_some()) {
             self.keep_cordon(node, phase);
-        } else if !self.is_kureds() {
-            let ours = self.our_hold();
-            self.note_hold(&ours);
-            if !ours.take.is_empty() {
-                self.acts.extend(ours.take);
-                self.look_again_in(SOON_SECONDS);
+        } else if !self.uses_kured() {
+            let lock_hold = self.lock_hold();
+            self.note_hold(&lock_hold);
+            if !lock_hold.take.is_empty() {
+                self.effects.extend(lock_hold.take);
+                self.requeue_in(FAST_POLL_SECONDS);
             }
         }
     }
 
     fn keep_cordon(&mut self, node: &Node, phase: Phase) {
-        let cordoned = self.is_our_cordon(node) || (self.was_unschedulable() && node.unschedulable);
+        let cordoned = self.owns_cordon(node) || (self.was_unschedulable() && node.unschedulable);
         // A cordon that kured itself set is kured's to take off.
         if !cordoned || phase == Phase::Settling {
             return;
         }
-        let Places::Found(found) = self.locks() else { return };
+        let LockLocations::Found(found) = self.locks() else { return };
         for place in &found {
             if let Ok(Some(text)) = hold::keep_cordon(place, self.node_name()) {
-                self.act(change(place, Some(text), LockChange::KeepCordon));
-                self.look_again_in(SOON_SECONDS);
+                self.emit(change(place, Some(text), LockChange::KeepCordon));
+                self.requeue_in(FAST_POLL_SECONDS);
             }
         }
     }
@@ -186,57 +186,57 @@ impl Run<'_> {
     /// Why it cannot be known whether some are in it.
     pub(super) fn release_lock(&mut self) -> Result<Released, String> {
         let found = match self.locks() {
-            Places::NotInstalled => return Ok(Released::Nothing),
-            Places::Unreadable(why) => return Err(why),
-            Places::Found(found) => found,
+            LockLocations::NotInstalled => return Ok(Released::Nothing),
+            LockLocations::Unreadable(why) => return Err(why),
+            LockLocations::Found(found) => found,
         };
         let mut released = Released::Nothing;
         for place in &found {
             match hold::release(place, self.node_name(), self.uid()) {
                 Ok((false, _)) => {}
                 Ok((true, after)) => {
-                    self.act(change(place, after, LockChange::Release));
-                    released = Released::Asked;
+                    self.emit(change(place, after, LockChange::Release));
+                    released = Released::Requested;
                 }
-                Err(error) => return Err(format!("kured's lock on {} {error} ({LOOK_AT_LOCK})", place.object())),
+                Err(error) => return Err(format!("kured's lock on {} {error} ({LOCK_HINT})", place.object())),
             }
         }
         Ok(released)
     }
 
     /// The last act of a run: true once nothing of ours is in kured's lock.
-    pub(super) fn gave_lock_back(&mut self) -> bool {
+    pub(super) fn finish_lock_release(&mut self) -> bool {
         mutant!(KeepsLock => return true);
         // A record that never came near a lock has nothing in it.
         if self.status.kured.is_none() {
             return true;
         }
-        let acts = self.acts.len();
-        let still = match self.release_lock() {
+        let effects = self.effects.len();
+        let pending = match self.release_lock() {
             Ok(Released::Nothing) => {
                 self.kured_mut().closing = None;
-                self.still("");
+                self.set_pending_cleanup("");
                 return true;
             }
-            Ok(Released::Asked) if self.halt().is_free() => {
-                self.look_again_in(0);
+            Ok(Released::Requested) if self.halt().is_free() => {
+                self.requeue_in(0);
                 return false;
             }
-            Ok(Released::Asked) => {
-                self.acts.truncate(acts);
+            Ok(Released::Requested) => {
+                self.effects.truncate(effects);
                 "kured's lock stays ours until unhalt".to_owned()
             }
             Err(why) => format!("whether kured's lock is ours is not known: {why}"),
         };
-        self.still(&still);
-        self.look_again_in(LOOK_SECONDS);
+        self.set_pending_cleanup(&pending);
+        self.requeue_in(POLL_SECONDS);
         false
     }
 
     /// Says behind the message what is left; nothing once nothing is.
-    pub(super) fn still(&mut self, what: &str) {
-        let why = self.status.message.split(STILL).next().unwrap_or_default().to_owned();
-        self.status.message = if what.is_empty() { why } else { format!("{why}{STILL}{what}") };
+    pub(super) fn set_pending_cleanup(&mut self, what: &str) {
+        let why = self.status.message.split(CLEANUP_SEPARATOR).next().unwrap_or_default().to_owned();
+        self.status.message = if what.is_empty() { why } else { format!("{why}{CLEANUP_SEPARATOR}{what}") };
     }
 }
 
@@ -244,24 +244,24 @@ impl Run<'_> {
 pub(super) fn may_end(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     let Some(closing) = run.closing().cloned() else { return true };
     mutant!(NeverCloses => return true);
-    if matches!(run.locks(), Places::NotInstalled) || run.is_spent(&closing, node) {
+    if matches!(run.locks(), LockLocations::NotInstalled) || run.is_spent(&closing, node) {
         return true;
     }
-    let ours = run.our_hold();
-    if ours.held {
-        run.note_taken();
+    let lock_hold = run.lock_hold();
+    if lock_hold.held {
+        run.record_lock_taken();
     }
-    run.acts.extend(ours.take);
+    run.effects.extend(lock_hold.take);
     let until = run.until_spent();
-    let what = match ours.why_not {
+    let what = match lock_hold.blocker {
         None => format!("kured's lock stays ours {until}"),
         Some(why) => {
-            format!("kured's lock cannot be taken to close the grant: {why} ({LOOK_AT_LOCK}); it waits {until}")
+            format!("kured's lock cannot be taken to close the grant: {why} ({LOCK_HINT}); it waits {until}")
         }
     };
-    run.still(&what);
-    run.tell_if_slow(MessageKind::BackedOut, "warning", &format!("no other node can start, {what}"));
-    run.look_again_in(LOOK_SECONDS);
+    run.set_pending_cleanup(&what);
+    run.notify_if_closing_is_slow(MessageKind::BackedOut, "warning", &format!("no other node can start, {what}"));
+    run.requeue_in(POLL_SECONDS);
     false
 }
 
@@ -271,11 +271,11 @@ pub(super) enum Released {
     /// None of its entries is ours.
     Nothing,
     /// The change is asked for.
-    Asked,
+    Requested,
 }
 
-fn change(place: &Place, after: Option<String>, why: LockChange) -> Act {
-    Act::SetLock(SetLock {
+fn change(place: &LockLocation, after: Option<String>, why: LockChange) -> Effect {
+    Effect::SetLock(SetLock {
         namespace: place.namespace.clone(),
         name: place.name.clone(),
         key: place.key.clone(),

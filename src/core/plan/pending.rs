@@ -2,10 +2,10 @@
 
 use jiff::SignedDuration;
 
-use super::kept::records_of;
-use super::run::{LOOK_SECONDS, Run, SOON_SECONDS, Target};
-use super::seat::{self, Seat};
-use super::{Act, grant, sentinel, taken, turn};
+use super::persist::records_of;
+use super::placement::{self, LeaderPosition};
+use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
+use super::{Effect, grant, kured_commit, queue, sentinel};
 use crate::api::record::{Limits, MatrixRecord, NodeRecord, WindowRecord};
 use crate::api::{Action, Lenient, MessageKind, Moment, Outcome, Phase, Strategy, Time, Trigger, UnknownName, after};
 use crate::config::Scope;
@@ -16,10 +16,10 @@ use crate::windows::{self, WindowState};
 /// How the message of a wish that gates hold up begins.
 const WAITS: &str = "waits: ";
 /// How often an unattended wish is judged while no window is open, in seconds.
-const OUTSIDE_SECONDS: i64 = 600;
+const CLOSED_WINDOW_POLL_SECONDS: i64 = 600;
 /// How often an unattended wish that gates stop is judged while a window is open, in seconds: each look asks every gate,
 /// the matrix among them, and most of what stops a wish heals in minutes. What a person waits for is judged oftener.
-const INSIDE_SECONDS: i64 = 30;
+const OPEN_WINDOW_POLL_SECONDS: i64 = 30;
 
 pub(super) fn step(run: &mut Run<'_>) {
     if run.status.step_started_at.is_none() {
@@ -27,12 +27,12 @@ pub(super) fn step(run: &mut Run<'_>) {
         run.status.phase = Phase::Pending.into();
         run.note("wished");
     }
-    if run.deleted() {
+    if run.is_deleted() {
         run.end(Phase::Cancelled, Outcome::RecordDeleted.as_str(), "the record was deleted before it started");
         return;
     }
-    if let Some(word) = &run.input.record.spec.cancel {
-        let why = format!("cancelled by {} before it started", word.by);
+    if let Some(command) = &run.input.record.spec.cancel {
+        let why = format!("cancelled by {} before it started", command.by);
         run.end(Phase::Cancelled, Outcome::Cancelled.as_str(), why);
         return;
     }
@@ -41,11 +41,11 @@ pub(super) fn step(run: &mut Run<'_>) {
         run.end(Phase::Cancelled, Outcome::Superseded.as_str(), why);
         return;
     }
-    if let Some(why) = run.said_too_early() {
+    if let Some(why) = run.early_command_error() {
         return run.end(Phase::Failed, Outcome::ActionNotStarted.as_str(), why);
     }
     let scope = match (Scope::find(run.input.settings, &run.input.record.spec.scope), run.action()) {
-        (Ok(scope), Ok(action)) => match action_is_possible(run, action, &scope) {
+        (Ok(scope), Ok(action)) => match validate_action(run, action, &scope) {
             Ok(()) => scope,
             Err(why) => return run.end(Phase::Failed, Outcome::ActionNotStarted.as_str(), why),
         },
@@ -57,51 +57,51 @@ pub(super) fn step(run: &mut Run<'_>) {
         return run.end(Phase::Failed, Outcome::ActionNotStarted.as_str(), error.to_string());
     }
     let node = match run.target() {
-        Target::Here(node) => node,
+        Target::Found(node) => node,
         Target::Gone => {
             let why = format!("there is no node {}", run.node_name());
             return run.end(Phase::Failed, Outcome::NodeReplaced.as_str(), why);
         }
-        Target::Unknown => return give_up_in_time(run, "the nodes could not be read"),
+        Target::Unknown => return wait_or_time_out(run, "the nodes could not be read"),
     };
-    if let Some(why) = grant::no_longer_wished(run, node) {
+    if let Some(why) = grant::withdrawal_reason(run, node) {
         return run.end(Phase::Cancelled, Outcome::WishWithdrawn.as_str(), why);
     }
-    if let Some(why) = sentinel::refuses(run, node) {
+    if let Some(why) = sentinel::start_error(run, node) {
         return run.end(Phase::Failed, Outcome::ActionNotStarted.as_str(), why);
     }
     if node.boot_id.is_empty() {
-        return give_up_in_time(run, "the node reports no boot ID, so that no reboot could be proven");
+        return wait_or_time_out(run, "the node reports no boot ID, so that no reboot could be proven");
     }
     let findings = run.findings(Moment::Start);
-    let changed = run.keep_findings(&findings);
+    let changed = run.store_findings(&findings);
     if let Some(worst) = Run::worst(&findings) {
         let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
         // A sentence with an age in it would be another one at every look, and each would be a write.
         if changed || !run.status.message.starts_with(WAITS) {
-            run.status.message = format!("{WAITS}{}", short(&why));
+            run.status.message = format!("{WAITS}{}", first_clause(&why));
         }
         run.status.blocked_since.get_or_insert_with(|| Time::from(run.input.now));
-        return give_up_in_time(run, &why);
+        return wait_or_time_out(run, &why);
     }
-    if let Some(why) = taken::at_work_already(run) {
+    if let Some(why) = kured_commit::existing_lock_reason(run) {
         run.status.message = format!("{WAITS}{why}");
         run.status.blocked_since.get_or_insert_with(|| Time::from(run.input.now));
-        return give_up_in_time(run, &why);
+        return wait_or_time_out(run, &why);
     }
     run.status.blocked_since = None;
-    if let Some(why) = turn::waits_for(run) {
+    if let Some(why) = queue::wait_reason(run) {
         run.status.message = format!("{WAITS}{why}");
-        return run.look_again_in(LOOK_SECONDS);
+        return run.requeue_in(POLL_SECONDS);
     }
-    match run.seat() {
-        Seat::HandsOver => return hand_over(run),
-        Seat::Waits => return wait_for_another_seat(run),
-        Seat::Elsewhere | Seat::Alone | Seat::Stuck => {}
+    match run.leader_position() {
+        LeaderPosition::HandsOver => return hand_over(run),
+        LeaderPosition::Waits => return wait_for_other_replica(run),
+        LeaderPosition::Elsewhere | LeaderPosition::Alone | LeaderPosition::Stuck => {}
     }
     if !run.has_finalizer() {
-        run.act(Act::AddFinalizer);
-        run.look_again_in(0);
+        run.emit(Effect::AddFinalizer);
+        run.requeue_in(0);
         return;
     }
     start(run, node, &findings);
@@ -109,31 +109,31 @@ pub(super) fn step(run: &mut Run<'_>) {
 
 /// Our own pod is on the target: another replica shall lead, once nothing else is in flight.
 fn hand_over(run: &mut Run<'_>) {
-    let busy = seat::others_in_flight(run);
+    let busy = placement::others_in_flight(run);
     let what = if busy { "another run is over, and then another replica leads" } else { "another replica leads" };
     run.status.message = format!("{WAITS}the leader's pod runs on {}, until {what}", run.node_name());
-    give_up_in_time(run, "the leader's pod runs on the node, and no other replica has taken over");
+    wait_or_time_out(run, "the leader's pod runs on the node, and no other replica has taken over");
     run.hand_over = !busy && phase_is_pending(run);
 }
 
 /// Who could lead leaves the Lease to others until the run on its own node is over.
-fn wait_for_another_seat(run: &mut Run<'_>) {
+fn wait_for_other_replica(run: &mut Run<'_>) {
     run.status.message = format!(
         "{WAITS}the leader's pod runs on {}, until the run on the node of the replica that could lead is over",
         run.node_name()
     );
-    give_up_in_time(run, "the leader's pod runs on the node, and every other replica had a run on its own node");
+    wait_or_time_out(run, "the leader's pod runs on the node, and every other replica had a run on its own node");
 }
 
 fn phase_is_pending(run: &Run<'_>) -> bool {
     run.status.phase == Phase::Pending
 }
 
-fn short(text: &str) -> &str {
+fn first_clause(text: &str) -> &str {
     text.split(';').next().unwrap_or(text)
 }
 
-fn action_is_possible(run: &Run<'_>, action: Action, scope: &Scope) -> Result<(), String> {
+fn validate_action(run: &Run<'_>, action: Action, scope: &Scope) -> Result<(), String> {
     let pod = &run.input.settings.action.pod;
     match action {
         Action::Pod if !pod.enabled => {
@@ -167,24 +167,24 @@ fn freeze(run: &mut Run<'_>, scope: &Scope) -> Result<(), UnknownName> {
 }
 
 /// Nobody's node goes down hours after he gave up: a manual wish ends with its first blocking finding.
-fn give_up_in_time(run: &mut Run<'_>, why: &str) {
+fn wait_or_time_out(run: &mut Run<'_>, why: &str) {
     let spec = &run.input.record.spec;
     let limit = spec.start_timeout_seconds.unwrap_or(run.settings().start_timeout_seconds);
     // A beginning that cannot be read is long ago.
-    let began = run.status.step_started_at.as_ref().and_then(Time::instant);
-    let late = began.is_none_or(|began| run.input.now >= after(began, limit));
+    let started = run.status.step_started_at.as_ref().and_then(Time::instant);
+    let late = started.is_none_or(|started| run.input.now >= after(started, limit));
     match run.trigger() {
         Trigger::Manual if late => {
             let text = format!("could not start within {limit} s: {why}");
             run.end(Phase::Cancelled, Outcome::StartTimeout.as_str(), text);
         }
-        Trigger::Manual => run.look_again_in(LOOK_SECONDS),
-        Trigger::Unattended => look_when_a_window_opens(run),
+        Trigger::Manual => run.requeue_in(POLL_SECONDS),
+        Trigger::Unattended => schedule_by_window(run),
     }
 }
 
 /// The window that an unattended run begins in. None for a person's, and where somebody waived the window.
-fn began_in(run: &Run<'_>) -> Option<WindowRecord> {
+fn start_window(run: &Run<'_>) -> Option<WindowRecord> {
     if run.trigger() == Trigger::Manual {
         return None;
     }
@@ -200,12 +200,12 @@ fn windows_now(run: &Run<'_>) -> WindowState {
 }
 
 /// A wish that gates stop need not be judged every few seconds, and outside the windows only when one opens.
-fn look_when_a_window_opens(run: &mut Run<'_>) {
+fn schedule_by_window(run: &mut Run<'_>) {
     // Set, since a wish is otherwise looked at as often as a run.
     run.wake_at = match windows_now(run) {
-        WindowState::Open(_) => after(run.input.now, INSIDE_SECONDS),
+        WindowState::Open(_) => after(run.input.now, OPEN_WINDOW_POLL_SECONDS),
         WindowState::Closed(closed) => {
-            let latest = after(run.input.now, OUTSIDE_SECONDS);
+            let latest = after(run.input.now, CLOSED_WINDOW_POLL_SECONDS);
             closed.next.map_or(latest, |next| latest.min(next.starts_at))
         }
     };
@@ -218,19 +218,19 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[crate::api::Finding]) {
         addresses_before: node.addresses(),
         kernel_before: node.kernel_version.clone(),
         // The field alone: the taint follows it. What bears our mark and our name is ours already.
-        was_unschedulable: node.unschedulable && !run.is_our_cordon(node),
+        was_unschedulable: node.unschedulable && !run.owns_cordon(node),
         daemon_sets: gates::daemon_sets_of(&run.input.facts.target_pods, run.node_name()),
         static_pods: gates::ready_static_pods(&run.input.facts.target_pods, run.node_name()),
         ..NodeRecord::default()
     });
-    run.status.window = began_in(run);
+    run.status.window = start_window(run);
     run.status.baseline = records_of(findings);
-    run.keep_waived();
+    run.store_overridden();
     if let Some((before, broken)) = run.matrix_line() {
         run.status.matrix = Some(MatrixRecord { before, broken, ..MatrixRecord::default() });
     }
-    for waived in &run.input.record.spec.overrides {
-        run.warn(format!("gate {} waived by {}: {}", waived.gate, waived.by, waived.reason));
+    for gate_override in &run.input.record.spec.overrides {
+        run.warn(format!("gate {} waived by {}: {}", gate_override.gate, gate_override.by, gate_override.reason));
     }
     let why = format!(
         "gates agree; {} for scope {} by action {}",
@@ -247,6 +247,6 @@ fn start(run: &mut Run<'_>, node: &Node, findings: &[crate::api::Finding]) {
     let text = format!(
         "{node} is being maintained ({scope}, {strategy}){by}{reason}. To keep it out of use afterwards: maint hold {node}"
     );
-    run.tell(MessageKind::Started, "info", text);
-    run.look_again_in(SOON_SECONDS);
+    run.notify(MessageKind::Started, "info", text);
+    run.requeue_in(FAST_POLL_SECONDS);
 }

@@ -1,40 +1,40 @@
 //! Returning: the node goes down and comes back. Only a new boot ID proves a reboot.
 
-use super::before_commit::returned;
-use super::run::{ActionPod, Run, SOON_SECONDS, Target};
-use super::{failure, held, taken};
+use super::before_commit::record_return;
+use super::run::{ActionPod, FAST_POLL_SECONDS, Run, Target};
+use super::{failure, held, kured_commit};
 use crate::api::{Action, Outcome, Phase};
 use crate::facts::Node;
 use crate::mutant;
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {
-        Target::Here(node) => node,
-        Target::Gone => return held::node_is_gone(run),
-        Target::Unknown => return run.look_again_in(SOON_SECONDS),
+        Target::Found(node) => node,
+        Target::Gone => return held::back_out_for_missing_node(run),
+        Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
     };
-    if super::verify::restamp(run, node) {
+    if super::verify::update_owner_term(run, node) {
         return;
     }
-    if taken::lock_gone(run, node) {
+    if kured_commit::void_if_lock_gone(run, node) {
         return;
     }
     if is_back(run, node) {
-        returned(run, node);
+        record_return(run, node);
         if run.status.reboots {
             let why = format!("back with boot {} (was {})", node.boot_id, run.boot_id_before());
             return run.enter(Phase::Verifying, why);
         }
         return run.enter(Phase::Verifying, "the action is over and the node is Ready");
     }
-    if failure::holds(run, node) {
+    if failure::hold_on_failure(run, node) {
         return;
     }
-    if run.is_late() {
-        let (outcome, why) = late(run, node);
+    if run.is_past_deadline() {
+        let (outcome, why) = timeout_outcome(run, node);
         return run.hold(outcome.as_str(), "critical", why);
     }
-    run.look_again_in(SOON_SECONDS);
+    run.requeue_in(FAST_POLL_SECONDS);
 }
 
 /// Whether the node did what the scope asks and is Ready.
@@ -44,7 +44,7 @@ pub(super) fn is_back(run: &Run<'_>, node: &Node) -> bool {
     acted && Run::is_ready(node)
 }
 
-fn late(run: &Run<'_>, node: &Node) -> (Outcome, String) {
+fn timeout_outcome(run: &Run<'_>, node: &Node) -> (Outcome, String) {
     let limit = run.status.limits.as_ref().map_or(0, |limits| limits.return_seconds);
     if !Run::is_ready(node) {
         return (Outcome::NodeNotBack, format!("not Ready {limit} s after the act"));
@@ -61,7 +61,7 @@ fn late(run: &Run<'_>, node: &Node) -> (Outcome, String) {
 fn has_succeeded(run: &Run<'_>) -> bool {
     match run.action() {
         Ok(Action::External) => run.input.record.spec.action_done.as_ref().is_some_and(|done| !done.failed),
-        Ok(Action::Pod) => matches!(run.action_pod(), ActionPod::There(pod) if pod.phase == "Succeeded"),
+        Ok(Action::Pod) => matches!(run.action_pod(), ActionPod::Found(pod) if pod.phase == "Succeeded"),
         Ok(Action::Kured) | Err(_) => false,
     }
 }

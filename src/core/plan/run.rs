@@ -2,41 +2,41 @@
 
 use jiff::Timestamp;
 
-use super::kept::{finding_of, record_of};
-use super::seat::Seat;
-use super::{Act, FINALIZER, Step, StepInput, owned};
+use super::persist::{finding_of, record_of};
+use super::placement::LeaderPosition;
+use super::{Effect, FINALIZER, Step, StepInput, ownership};
 use crate::api::record::{FindingRecord, MaintenanceStatus};
 use crate::api::{Action, Finding, GateId, Moment, Phase, Reason, Status, Strategy, Time, Trigger, after};
 use crate::config::{RunSettings, Scope};
-use crate::drain::Awaits;
+use crate::drain::DrainTriggers;
 use crate::facts::{Item, Listed, Node, Observation, Pod, Source};
 use crate::gates::{self, GateInput, HardStop, RunContext};
 use crate::mutant;
-use crate::state::Since;
+use crate::state::FindingTimes;
 
 /// How often a run looks at the world when nothing wakes it, in seconds.
-pub(super) const LOOK_SECONDS: i64 = 10;
+pub(super) const POLL_SECONDS: i64 = 10;
 /// The same while something is expected any moment.
-pub(super) const SOON_SECONDS: i64 = 2;
+pub(super) const FAST_POLL_SECONDS: i64 = 2;
 
 /// One run while its next step is decided.
 pub(super) struct Run<'a> {
     pub(super) input: &'a StepInput<'a>,
     pub(super) status: MaintenanceStatus,
-    pub(super) acts: Vec<Act>,
+    pub(super) effects: Vec<Effect>,
     pub(super) wake_at: Timestamp,
-    pub(super) awaits: Option<Awaits>,
+    pub(super) awaits: Option<DrainTriggers>,
     pub(super) done: bool,
     pub(super) hand_over: bool,
-    asked: Option<(Moment, Vec<Finding>)>,
+    evaluated: Option<(Moment, Vec<Finding>)>,
     /// What a person waived of the findings that were asked last, as it was.
-    waived: Vec<FindingRecord>,
+    overridden: Vec<FindingRecord>,
 }
 
 /// What is known of the target.
 pub(super) enum Target<'a> {
     /// Here it is.
-    Here(&'a Node),
+    Found(&'a Node),
     /// The node of the record is gone, or another one has its name.
     Gone,
     /// The nodes could not be read: nothing is decided.
@@ -51,7 +51,7 @@ pub(super) enum ActionPod<'a> {
     /// There is none.
     Missing,
     /// Here it is.
-    There(&'a Pod),
+    Found(&'a Pod),
 }
 
 impl<'a> Run<'a> {
@@ -60,13 +60,13 @@ impl<'a> Run<'a> {
         Self {
             input,
             status,
-            acts: Vec::new(),
-            wake_at: after(input.now, LOOK_SECONDS),
+            effects: Vec::new(),
+            wake_at: after(input.now, POLL_SECONDS),
             awaits: None,
             done: false,
             hand_over: false,
-            asked: None,
-            waived: Vec::new(),
+            evaluated: None,
+            overridden: Vec::new(),
         }
     }
 
@@ -75,15 +75,15 @@ impl<'a> Run<'a> {
             self.status.phase = Phase::Pending.into();
         }
         super::super::report::conditions::update(&mut self.status, self.input.now);
-        self.spare_dns_write();
+        self.skip_idle_dns_write();
         Step {
             status: self.status,
-            acts: self.acts,
+            effects: self.effects,
             wake_at: self.wake_at,
             awaits: self.awaits,
             done: self.done,
             hand_over: self.hand_over,
-            asked: self.asked,
+            evaluated: self.evaluated,
         }
     }
 
@@ -114,7 +114,7 @@ impl<'a> Run<'a> {
         self.input.record.spec.trigger.get().unwrap_or(Trigger::Unattended)
     }
 
-    pub(super) fn deleted(&self) -> bool {
+    pub(super) fn is_deleted(&self) -> bool {
         self.input.record.metadata.deletion_timestamp.is_some()
     }
 
@@ -155,13 +155,13 @@ impl<'a> Run<'a> {
         let Some(value) = self.current(&self.input.facts.nodes, Node::SPEC.max_age_seconds) else {
             return Target::Unknown;
         };
-        let wanted = self.status.node.as_ref().map(|node| node.uid.as_str()).filter(|uid| !uid.is_empty());
+        let expected_uid = self.status.node.as_ref().map(|node| node.uid.as_str()).filter(|uid| !uid.is_empty());
         for item in value {
             match item {
                 Item::Good(node) if node.metadata.name == self.node_name() => {
-                    return match wanted {
+                    return match expected_uid {
                         Some(uid) if uid != node.metadata.uid => Target::Gone,
-                        _ => Target::Here(node),
+                        _ => Target::Found(node),
                     };
                 }
                 // The node may be the one that could not be understood.
@@ -189,7 +189,7 @@ impl<'a> Run<'a> {
         let pods = self.current(&self.input.facts.action_pods, Pod::ACTIONS.max_age_seconds);
         let Some(pods) = pods else { return ActionPod::Unreadable };
         let found = pods.iter().find_map(|item| match item {
-            Item::Good(pod) if pod.metadata.name == name => Some(ActionPod::There(pod)),
+            Item::Good(pod) if pod.metadata.name == name => Some(ActionPod::Found(pod)),
             Item::Malformed(bad) if bad.object.ends_with(&format!("/{name}")) => Some(ActionPod::Unreadable),
             _ => None,
         });
@@ -203,13 +203,13 @@ impl<'a> Run<'a> {
     /// The findings of a gate's moment, with what a person waived and what was no better at the start lowered to
     /// warnings.
     pub(super) fn findings(&mut self, moment: Moment) -> Vec<Finding> {
-        let mut findings = self.ask(moment, gates::evaluate);
-        Since::of(self.input.facts, self.input.settings).fill(&mut findings);
-        self.asked = Some((moment, findings.clone()));
-        self.waived.clear();
+        let mut findings = self.with_gate_input(moment, gates::evaluate);
+        FindingTimes::of(self.input.facts, self.input.settings).fill(&mut findings);
+        self.evaluated = Some((moment, findings.clone()));
+        self.overridden.clear();
         for finding in &mut findings {
-            if finding.stops() && self.is_waived(moment, finding) {
-                self.waived.push(record_of(finding));
+            if finding.blocks() && self.is_overridden(moment, finding) {
+                self.overridden.push(record_of(finding));
                 finding.status = Status::Warn;
             }
         }
@@ -217,9 +217,9 @@ impl<'a> Run<'a> {
     }
 
     /// Asks gates, or what they share, with all that this run knows.
-    pub(super) fn ask<T>(&self, moment: Moment, question: impl FnOnce(&GateInput<'_>) -> T) -> T {
+    pub(super) fn with_gate_input<T>(&self, moment: Moment, evaluate: impl FnOnce(&GateInput<'_>) -> T) -> T {
         let (scope, run) = (self.scope(), self.context());
-        question(&GateInput {
+        evaluate(&GateInput {
             facts: self.input.facts,
             settings: self.input.settings,
             target: self.node_name(),
@@ -249,14 +249,14 @@ impl<'a> Run<'a> {
                 .status
                 .window
                 .as_ref()
-                .map(|window| HardStop { opening: window.opening.clone(), at: window.ends_at.instant() }),
-            leader_on_target: self.input.seat.map(|_| self.seat() == Seat::Stuck),
+                .map(|window| HardStop { occurrence: window.opening.clone(), at: window.ends_at.instant() }),
+            leader_on_target: self.input.placement.map(|_| self.leader_position() == LeaderPosition::Stuck),
         }
     }
 
     /// A person may waive gates before commit; not those that guard against two nodes down or a lost quorum, and of
     /// gate `target` only that the node is not Ready: a reboot may be its cure.
-    fn is_waived(&self, moment: Moment, finding: &Finding) -> bool {
+    fn is_overridden(&self, moment: Moment, finding: &Finding) -> bool {
         let may = matches!(moment, Moment::Start | Moment::Cordoned | Moment::Handover)
             && match finding.gate {
                 // Its worst reason may hide the quorum behind another server's sickness.
@@ -265,17 +265,17 @@ impl<'a> Run<'a> {
                 _ => true,
             };
         mutant!(OverridesAll => let may = true);
-        may && self.input.record.spec.overrides.iter().any(|waived| waived.gate == finding.gate.as_str())
+        may && self.input.record.spec.overrides.iter().any(|overridden| overridden.gate == finding.gate.as_str())
     }
 
     /// What a person waived counts at verify and settle like what was failing at the start: with the status that it
     /// had, since a warning would excuse no block.
-    pub(super) fn keep_waived(&mut self) {
-        for waived in std::mem::take(&mut self.waived) {
-            let same = |known: &FindingRecord| (&known.gate, &known.reason) == (&waived.gate, &waived.reason);
+    pub(super) fn store_overridden(&mut self) {
+        for overridden in std::mem::take(&mut self.overridden) {
+            let same = |known: &FindingRecord| (&known.gate, &known.reason) == (&overridden.gate, &overridden.reason);
             self.status.baseline.retain(|known| !(same(known) && known.status == Status::Warn.as_str()));
             if !self.status.baseline.iter().any(same) {
-                self.status.baseline.push(waived);
+                self.status.baseline.push(overridden);
             }
         }
     }
@@ -283,7 +283,7 @@ impl<'a> Run<'a> {
     /// The worst finding that stops.
     pub(super) fn worst(findings: &[Finding]) -> Option<&Finding> {
         // The first of the worst: the order of the table is the order of every output.
-        findings.iter().filter(|finding| finding.stops()).rev().max_by_key(|finding| finding.status)
+        findings.iter().filter(|finding| finding.blocks()).rev().max_by_key(|finding| finding.status)
     }
 
     /// The boot ID of the record was replaced; an empty one on either side proves nothing.
@@ -301,14 +301,14 @@ impl<'a> Run<'a> {
     /// The cordon is ours, and no person wanted it before us.
     pub(super) fn may_uncordon(&self, node: &Node) -> bool {
         mutant!(UncordonsForeign => return true);
-        self.is_our_cordon(node) && !self.was_unschedulable()
+        self.owns_cordon(node) && !self.was_unschedulable()
     }
 
-    pub(super) fn is_our_cordon(&self, node: &Node) -> bool {
-        owned::is_our_cordon(node, self.uid())
+    pub(super) fn owns_cordon(&self, node: &Node) -> bool {
+        ownership::owns_cordon(node, self.uid())
     }
 
-    pub(super) fn is_marked_ours(&self, node: &Node) -> bool {
-        owned::is_marked_ours(node, self.uid())
+    pub(super) fn owns_node(&self, node: &Node) -> bool {
+        ownership::owns_node(node, self.uid())
     }
 }

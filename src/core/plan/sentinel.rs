@@ -3,14 +3,14 @@
 //! The file says whose it is. It is made only where there is none, and removed only where it still says so: a wish that
 //! kured's node has by itself is neither ours nor touched.
 
-use super::grant::wishes_itself;
-use super::run::{ActionPod, LOOK_SECONDS, Run, SOON_SECONDS};
-use super::{Act, failure, preflight};
+use super::grant::is_requested_by_kured;
+use super::run::{ActionPod, FAST_POLL_SECONDS, POLL_SECONDS, Run};
+use super::{Effect, failure, preflight};
 use crate::api::record::Sentinel;
 use crate::api::{Action, MessageKind, Outcome, Phase, Time, Trigger, after};
 use crate::facts::{DaemonSet, Node, Pod};
-use crate::gates::acts_on_nodes;
-use crate::kured::{Places, kured_container, sentinel_of};
+use crate::gates::is_action_pod;
+use crate::kured::{LockLocations, kured_container, sentinel_of};
 
 /// A request that was sent is done or refused by then (`--request-timeout` of kube-apiserver), in seconds.
 const LATE_CREATE_SECONDS: i64 = 60;
@@ -27,8 +27,8 @@ impl<'a> Run<'a> {
     }
 
     /// A pod that this run itself put on the node for a moment: no drain moves it.
-    pub(super) fn is_short_pod(&self, pod: &Pod) -> bool {
-        if acts_on_nodes(self.input.settings, pod) && pod.metadata.name == preflight::pod_name(self) {
+    pub(super) fn is_helper_pod(&self, pod: &Pod) -> bool {
+        if is_action_pod(self.input.settings, pod) && pod.metadata.name == preflight::pod_name(self) {
             return true;
         }
         let has = self.status.kured.as_ref().is_some_and(|kured| kured.sentinel.is_some());
@@ -36,7 +36,7 @@ impl<'a> Run<'a> {
             && [false, true].iter().any(|remove| pod.metadata.name == self.sentinel_pod_name(*remove))
     }
 
-    fn node_of_that_name(&self) -> Option<&'a Node> {
+    fn node_by_name(&self) -> Option<&'a Node> {
         self.input.facts.nodes.good().find(|node| node.metadata.name == self.node_name())
     }
 
@@ -44,9 +44,9 @@ impl<'a> Run<'a> {
         format!("maint {}", self.uid())
     }
 
-    fn delete_short_pod(&mut self, pod: &Pod) {
+    fn delete_sentinel_pod(&mut self, pod: &Pod) {
         if pod.metadata.deletion_timestamp.is_none() {
-            self.act(Act::DeleteSentinelPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
+            self.emit(Effect::DeleteSentinelPod { name: pod.metadata.name.clone(), uid: pod.metadata.uid.clone() });
         }
     }
 }
@@ -73,29 +73,31 @@ pub(super) fn host_path(run: &Run<'_>) -> Result<String, String> {
 }
 
 /// Pending: why a reboot by kured cannot be begun, if so.
-pub(super) fn refuses(run: &Run<'_>, node: &Node) -> Option<String> {
+pub(super) fn start_error(run: &Run<'_>, node: &Node) -> Option<String> {
     if run.action() != Ok(Action::Kured) {
         return None;
     }
     match run.locks() {
-        Places::NotInstalled => Some("kured is not installed: no DaemonSet runs it".to_owned()),
+        LockLocations::NotInstalled => Some("kured is not installed: no DaemonSet runs it".to_owned()),
         // Gates speak of what cannot be read.
-        Places::Unreadable(_) => None,
-        Places::Found(_) if run.trigger() == Trigger::Unattended || wishes_itself(run, Some(node)) => None,
-        Places::Found(_) => host_path(run).err(),
+        LockLocations::Unreadable(_) => None,
+        LockLocations::Found(_) if run.trigger() == Trigger::Unattended || is_requested_by_kured(run, Some(node)) => {
+            None
+        }
+        LockLocations::Found(_) => host_path(run).err(),
     }
 }
 
 /// Acting, and kured has not asked since the cordon: true where the sentinel is there, or is none of our business.
-pub(super) fn is_there(run: &mut Run<'_>, node: &Node) -> bool {
+pub(super) fn ensure_created(run: &mut Run<'_>, node: &Node) -> bool {
     let Some(sentinel) = run.status.kured.as_ref().and_then(|kured| kured.sentinel.clone()) else {
-        if run.trigger() == Trigger::Unattended || wishes_itself(run, None) {
+        if run.trigger() == Trigger::Unattended || is_requested_by_kured(run, None) {
             return true;
         }
         let path = match host_path(run) {
             Ok(path) => path,
             // It was begun on the word of kured's annotation: then its question comes, or the deadline.
-            Err(_) if wishes_itself(run, Some(node)) => return true,
+            Err(_) if is_requested_by_kured(run, Some(node)) => return true,
             Err(why) => {
                 run.back_out(Outcome::ActionNotStarted, Phase::Failed, why);
                 return false;
@@ -104,46 +106,46 @@ pub(super) fn is_there(run: &mut Run<'_>, node: &Node) -> bool {
         run.note(format!("kured's sentinel {path} is put on the node"));
         run.kured_mut().sentinel =
             Some(Sentinel { path, asked_at: Time::from(run.input.now), removed_at: Time::default() });
-        run.look_again_in(0);
+        run.requeue_in(0);
         return false;
     };
-    if failure::backs_out(run, &run.sentinel_pod_name(false), "kured's sentinel could not be created") {
+    if failure::back_out_on_failure(run, &run.sentinel_pod_name(false), "kured's sentinel could not be created") {
         return false;
     }
     match run.sentinel_pod(false) {
-        ActionPod::Unreadable => run.look_again_in(SOON_SECONDS),
-        ActionPod::There(pod) if pod.phase == "Succeeded" => return true,
-        ActionPod::There(_) => {
+        ActionPod::Unreadable => run.requeue_in(FAST_POLL_SECONDS),
+        ActionPod::Found(pod) if pod.phase == "Succeeded" => return true,
+        ActionPod::Found(_) => {
             run.status.message = format!("kured's sentinel {} is being put on the node", sentinel.path);
-            run.look_again_in(SOON_SECONDS);
+            run.requeue_in(FAST_POLL_SECONDS);
         }
         ActionPod::Missing => {
-            run.act(Act::CreateSentinelPod {
+            run.emit(Effect::CreateSentinelPod {
                 name: run.sentinel_pod_name(false),
                 node: run.node_name().to_owned(),
                 path: sentinel.path,
                 mark: run.mark(),
                 wanted_on: Some(node.boot_id.clone()),
             });
-            run.look_again_in(SOON_SECONDS);
+            run.requeue_in(FAST_POLL_SECONDS);
         }
     }
     false
 }
 
 /// A record that is over: true once nothing of ours is left of the sentinel, the pods neither.
-pub(super) fn is_gone(run: &mut Run<'_>, node: Option<&Node>) -> bool {
+pub(super) fn ensure_removed(run: &mut Run<'_>, node: Option<&Node>) -> bool {
     let Some(sentinel) = run.status.kured.as_ref().and_then(|kured| kured.sentinel.clone()) else { return true };
-    let (make, take) = (run.sentinel_pod(false), run.sentinel_pod(true));
-    if matches!(make, ActionPod::Unreadable) || matches!(take, ActionPod::Unreadable) {
-        run.look_again_in(SOON_SECONDS);
+    let (create_pod, remove_pod) = (run.sentinel_pod(false), run.sentinel_pod(true));
+    if matches!(create_pod, ActionPod::Unreadable) || matches!(remove_pod, ActionPod::Unreadable) {
+        run.requeue_in(FAST_POLL_SECONDS);
         return false;
     }
     if sentinel.removed_at.is_empty() {
         // Another Node object may be the same machine.
-        match node.or_else(|| run.node_of_that_name()) {
+        match node.or_else(|| run.node_by_name()) {
             Some(node) if !(run.has_new_boot(node) && VOLATILE.iter().any(|at| sentinel.path.starts_with(at))) => {
-                take_away(run, &sentinel, &make, &take);
+                remove_file(run, &sentinel, &create_pod, &remove_pod);
                 return false;
             }
             // The node is gone, or a boot took the file away; a pod that comes late compares the boot.
@@ -155,27 +157,27 @@ pub(super) fn is_gone(run: &mut Run<'_>, node: Option<&Node>) -> bool {
         }
     }
     let mut left = false;
-    for pod in [make, take] {
-        if let ActionPod::There(pod) = pod {
-            run.delete_short_pod(pod);
+    for pod in [create_pod, remove_pod] {
+        if let ActionPod::Found(pod) = pod {
+            run.delete_sentinel_pod(pod);
             left = true;
         }
     }
     if left {
-        run.look_again_in(SOON_SECONDS);
+        run.requeue_in(FAST_POLL_SECONDS);
     }
     !left
 }
 
-fn take_away(run: &mut Run<'_>, sentinel: &Sentinel, make: &ActionPod<'_>, take: &ActionPod<'_>) {
-    run.still(&format!("kured's sentinel {} is taken off the node", sentinel.path));
-    run.look_again_in(SOON_SECONDS);
-    if let ActionPod::There(pod) = make {
+fn remove_file(run: &mut Run<'_>, sentinel: &Sentinel, create_pod: &ActionPod<'_>, remove_pod: &ActionPod<'_>) {
+    run.set_pending_cleanup(&format!("kured's sentinel {} is taken off the node", sentinel.path));
+    run.requeue_in(FAST_POLL_SECONDS);
+    if let ActionPod::Found(pod) = create_pod {
         // Else it could make the file anew.
-        return run.delete_short_pod(pod);
+        return run.delete_sentinel_pod(pod);
     }
-    match take {
-        ActionPod::There(pod) if pod.is_finished() => {
+    match remove_pod {
+        ActionPod::Found(pod) if pod.is_finished() => {
             if pod.phase == "Failed" {
                 let (node, name) = (run.node_name(), &pod.metadata.name);
                 let text = format!(
@@ -184,22 +186,22 @@ fn take_away(run: &mut Run<'_>, sentinel: &Sentinel, make: &ActionPod<'_>, take:
                     sentinel.path
                 );
                 run.warn(text.clone());
-                run.tell(MessageKind::BackedOut, "warning", text);
+                run.notify(MessageKind::BackedOut, "warning", text);
             }
             let removed_at = Time::from(run.input.now);
             if let Some(sentinel) = run.kured_mut().sentinel.as_mut() {
                 sentinel.removed_at = removed_at;
             }
-            run.still("");
+            run.set_pending_cleanup("");
         }
-        ActionPod::There(_) | ActionPod::Unreadable => {}
+        ActionPod::Found(_) | ActionPod::Unreadable => {}
         ActionPod::Missing => {
             let since = run.status.step_started_at.as_ref().and_then(Time::instant);
             if since.is_some_and(|since| run.input.now < after(since, LATE_CREATE_SECONDS)) {
                 // The pod that makes it may still come.
-                return run.look_again_in(LOOK_SECONDS);
+                return run.requeue_in(POLL_SECONDS);
             }
-            run.act(Act::CreateSentinelPod {
+            run.emit(Effect::CreateSentinelPod {
                 name: run.sentinel_pod_name(true),
                 node: run.node_name().to_owned(),
                 path: sentinel.path.clone(),

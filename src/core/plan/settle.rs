@@ -1,30 +1,30 @@
 //! Uncordoning and Settling: the cluster becomes whole again and stays so; only then the run is over.
 
-use super::Act;
-use super::before_commit::returned;
+use super::Effect;
+use super::before_commit::record_return;
 use super::held;
-use super::owned::is_proven;
-use super::run::{LOOK_SECONDS, Run, SOON_SECONDS, Target};
-use super::verify::{booted_again, is_green, restamp};
+use super::ownership::is_verified;
+use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
+use super::verify::{all_pass, restart_if_rebooted, update_owner_term};
 use crate::api::{Finding, GateId, Moment, Outcome, Phase, Time, after};
 use crate::facts::Node;
 
 pub(super) fn uncordoning(run: &mut Run<'_>) {
     let node = match run.target() {
-        Target::Here(node) => node,
-        Target::Gone => return held::node_is_gone(run),
-        Target::Unknown => return run.look_again_in(SOON_SECONDS),
+        Target::Found(node) => node,
+        Target::Gone => return held::back_out_for_missing_node(run),
+        Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
     };
-    if booted_again(run, node) || restamp(run, node) {
+    if restart_if_rebooted(run, node) || update_owner_term(run, node) {
         return;
     }
     if run.was_unschedulable() {
-        if !held::hold_for_hold(run, node, "proven") && !run.waits_for_unhalt("proven") {
-            leave_their_cordon(run, node);
+        if !held::hold_if_node_on_hold(run, node, "proven") && !run.waits_for_unhalt("proven") {
+            finish_with_existing_cordon(run, node);
         }
         return;
     }
-    if !run.is_marked_ours(node) {
+    if !run.owns_node(node) {
         // In the next step, with the facts that Settling asks for.
         run.status.cordon_off_at.get_or_insert_with(|| Time::from(run.input.now));
         if node.unschedulable {
@@ -32,17 +32,17 @@ pub(super) fn uncordoning(run: &mut Run<'_>) {
         }
         return run.enter(Phase::Settling, "our cordon is off");
     }
-    if held::hold_for_hold(run, node, "proven") {
+    if held::hold_if_node_on_hold(run, node, "proven") {
         return;
     }
     if run.waits_for_unhalt("proven") {
-        return run.look_again_in(LOOK_SECONDS);
+        return run.requeue_in(POLL_SECONDS);
     }
     // It may be long ago that it was proven: another leader, an API that was away.
-    if run.status.accepted_by.is_empty() && !is_green(&run.findings(Moment::Verify)) {
+    if run.status.accepted_by.is_empty() && !all_pass(&run.findings(Moment::Verify)) {
         return run.enter(Phase::Verifying, "no longer green: proven anew");
     }
-    held::let_go(run, node, false);
+    held::release_node(run, node, false);
 }
 
 /// Says once that our cordon is off although we did not take it off. A cordon that was there before is its owner's
@@ -61,52 +61,52 @@ pub(super) fn note_cordon(run: &mut Run<'_>, node: &Node) {
 
 pub(super) fn settling(run: &mut Run<'_>) {
     let node = match run.target() {
-        Target::Here(node) => node,
-        Target::Gone => return held::node_is_gone(run),
-        Target::Unknown => return run.look_again_in(SOON_SECONDS),
+        Target::Found(node) => node,
+        Target::Gone => return held::back_out_for_missing_node(run),
+        Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
     };
     // A canary speaks for one boot, and only Verifying starts one.
-    if run.status.canary.is_some() && booted_again(run, node) {
+    if run.status.canary.is_some() && restart_if_rebooted(run, node) {
         return;
     }
     if run.has_another_boot(node) {
         // Its gates ask all that Verifying asks: no need to go back, but it begins anew.
         run.warn("the node booted once more while the cluster settled");
-        returned(run, node);
+        record_return(run, node);
         run.status.green_since = None;
         run.status.accepted_by.clear();
     }
     let findings = run.findings(Moment::Settle);
     let progressed = note_progress(run, &findings);
-    run.keep_findings(&findings);
+    run.store_findings(&findings);
     super::verify::note_matrix(run);
-    if let Some(worst) = findings.iter().find(|finding| finding.stops() && finding.gate != GateId::Control) {
+    if let Some(worst) = findings.iter().find(|finding| finding.blocks() && finding.gate != GateId::Control) {
         run.status.green_since = None;
         if progressed {
             let limit = run.status.limits.as_ref().map_or(0, |limits| limits.settle_seconds);
             run.status.deadline = Some(Time::from(after(run.input.now, limit)));
         }
-        if run.is_late() {
+        if run.is_past_deadline() {
             let why = format!("{} ({}): {}", worst.gate, worst.reason, worst.message);
             return run.hold(Outcome::NotSettled.as_str(), "critical", why);
         }
-        return run.look_again_in(LOOK_SECONDS);
+        return run.requeue_in(POLL_SECONDS);
     }
     let since = run.status.green_since.as_ref().and_then(Time::instant).unwrap_or(run.input.now);
     run.status.green_since = Some(Time::from(since));
     if run.input.now < after(since, run.settings().settle_for_seconds) {
-        return run.look_again_in(LOOK_SECONDS.min(run.settings().settle_for_seconds.max(1)));
+        return run.requeue_in(POLL_SECONDS.min(run.settings().settle_for_seconds.max(1)));
     }
-    if held::hold_for_hold(run, node, "proven and settled") {
+    if held::hold_if_node_on_hold(run, node, "proven and settled") {
         return;
     }
     if run.waits_for_unhalt("settled") {
-        return run.look_again_in(LOOK_SECONDS);
+        return run.requeue_in(POLL_SECONDS);
     }
-    if mark_proven(run, node) {
+    if mark_verified(run, node) {
         return;
     }
-    if let Some(warning) = super::grant::left_over(node).filter(|_| run.is_kureds()) {
+    if let Some(warning) = super::grant::leftover_warning(node).filter(|_| run.uses_kured()) {
         run.warn(warning);
     }
     succeed(run);
@@ -116,9 +116,9 @@ pub(super) fn settling(run: &mut Run<'_>) {
 /// rebuilt. What merely changes, gets worse, or comes and goes is no progress; else the deadline would never come.
 fn note_progress(run: &mut Run<'_>, findings: &[Finding]) -> bool {
     let is_storage = |finding: &&Finding| finding.gate == GateId::LonghornVolumes;
-    let stops = || findings.iter().filter(|finding| finding.stops() && finding.gate != GateId::Control);
-    let gates = stops().filter(|finding| !is_storage(finding)).count();
-    let broken: usize = stops().filter(is_storage).map(|one| one.evidence.len() + one.evidence_left_out).sum();
+    let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
+    let gates = blocking().filter(|finding| !is_storage(finding)).count();
+    let broken: usize = blocking().filter(is_storage).map(|one| one.evidence.len() + one.evidence_left_out).sum();
     let engines = run.input.facts.longhorn_engines.good();
     let rebuilt: i64 = engines
         .flat_map(|engine| &engine.rebuilds)
@@ -143,17 +143,17 @@ fn note_progress(run: &mut Run<'_>, findings: &[Finding]) -> bool {
 
 /// Writes down that the present boot is proven; true while that is still to be done. A boot that a person accepted
 /// was not found good by anybody.
-fn mark_proven(run: &mut Run<'_>, node: &Node) -> bool {
-    if is_proven(node) || !run.status.accepted_by.is_empty() {
+fn mark_verified(run: &mut Run<'_>, node: &Node) -> bool {
+    if is_verified(node) || !run.status.accepted_by.is_empty() {
         return false;
     }
-    run.act(Act::MarkProven {
+    run.emit(Effect::MarkVerified {
         node: node.metadata.name.clone(),
         resource_version: node.metadata.resource_version.clone(),
         boot_id: node.boot_id.clone(),
         at: run.input.now,
     });
-    run.look_again_in(SOON_SECONDS);
+    run.requeue_in(FAST_POLL_SECONDS);
     true
 }
 
@@ -165,16 +165,20 @@ fn succeed(run: &mut Run<'_>) {
     } else {
         Outcome::Proven
     };
-    let why = proof(run);
+    let why = success_summary(run);
     run.end(Phase::Succeeded, outcome.as_str(), why);
 }
 
 /// Success carries its proof.
-fn proof(run: &Run<'_>) -> String {
+fn success_summary(run: &Run<'_>) -> String {
     let mut parts = Vec::new();
     if let Some(node) = &run.status.node {
         if run.status.reboots {
-            parts.push(format!("boot {} -> {}", short(&node.boot_id_before), short(&node.boot_id_after)));
+            parts.push(format!(
+                "boot {} -> {}",
+                short_boot_id(&node.boot_id_before),
+                short_boot_id(&node.boot_id_after)
+            ));
         }
         if node.kernel_before != node.kernel_after && !node.kernel_after.is_empty() {
             parts.push(format!("kernel {} -> {}", node.kernel_before, node.kernel_after));
@@ -193,13 +197,13 @@ fn proof(run: &Run<'_>) -> String {
     parts.join(", ")
 }
 
-fn short(boot_id: &str) -> &str {
+fn short_boot_id(boot_id: &str) -> &str {
     boot_id.split('-').next().unwrap_or(boot_id)
 }
 
 /// A manual run on a node that somebody else had cordoned ends after Verifying; the cordon is theirs.
-pub(super) fn leave_their_cordon(run: &mut Run<'_>, node: &Node) {
-    if mark_proven(run, node) || held::let_go(run, node, true) {
+pub(super) fn finish_with_existing_cordon(run: &mut Run<'_>, node: &Node) {
+    if mark_verified(run, node) || held::release_node(run, node, true) {
         return;
     }
     if node.unschedulable {

@@ -1,9 +1,9 @@
 //! Verifying: what must hold while the node is still cordoned.
 
-use super::before_commit::returned;
+use super::before_commit::record_return;
 use super::held;
-use super::run::{LOOK_SECONDS, Run, SOON_SECONDS, Target};
-use super::{Act, canary, settle};
+use super::run::{FAST_POLL_SECONDS, POLL_SECONDS, Run, Target};
+use super::{Effect, canary, settle};
 use crate::api::record::MatrixRecord;
 use crate::api::{Finding, GateId, Moment, Outcome, Owner, Phase, Reason, Time, after};
 use crate::facts::{Item, Node, Observation};
@@ -12,54 +12,54 @@ use crate::mutant;
 
 pub(super) fn step(run: &mut Run<'_>) {
     let node = match run.target() {
-        Target::Here(node) => node,
-        Target::Gone => return held::node_is_gone(run),
-        Target::Unknown => return run.look_again_in(SOON_SECONDS),
+        Target::Found(node) => node,
+        Target::Gone => return held::back_out_for_missing_node(run),
+        Target::Unknown => return run.requeue_in(FAST_POLL_SECONDS),
     };
-    if booted_again(run, node) || restamp(run, node) {
+    if restart_if_rebooted(run, node) || update_owner_term(run, node) {
         return;
     }
     let findings = run.findings(Moment::Verify);
-    run.keep_findings(&findings);
+    run.store_findings(&findings);
     // Findings go with their phase, and this one has to reach the morning.
     if let Some(moved) = findings.iter().find(|finding| finding.reason == Reason::NodeAddressChanged) {
         run.warn(&moved.message);
     }
     note_matrix(run);
     settle::note_cordon(run, node);
-    if let Some(word) = run.new_resume() {
-        run.heard_resume();
+    if let Some(command) = run.new_resume() {
+        run.acknowledge_resume();
         canary::resume(run);
-        if word.accept && run.hold_on(node).is_free() {
-            return held::accept_unproven(run, &word.by);
+        if command.accept && run.hold_on(node).is_free() {
+            return held::accept_unverified(run, &command.by);
         }
-        if word.accept {
+        if command.accept {
             let release = format!("`maint release {}` comes first", run.node_name());
-            run.warn(format!("{} accepted it while the node is on hold: {release}", word.by));
+            run.warn(format!("{} accepted it while the node is on hold: {release}", command.by));
         }
     }
-    let passes = is_green(&findings);
-    mutant!(TimeOutPasses => let passes = passes || run.is_late());
+    let passes = all_pass(&findings);
+    mutant!(TimeOutPasses => let passes = passes || run.is_past_deadline());
     if !passes {
         run.status.green_sweeps = 0;
         run.status.last_sweep = None;
-        if run.is_late() {
-            hold_red(run, &findings);
+        if run.is_past_deadline() {
+            hold_for_failed_gate(run, &findings);
         } else {
-            run.look_again_in(SOON_SECONDS);
+            run.requeue_in(FAST_POLL_SECONDS);
         }
         return;
     }
-    green(run, node);
+    count_passed_sweep(run, node);
 }
 
 /// A second boot while it is being proven starts the proof anew.
-pub(super) fn booted_again(run: &mut Run<'_>, node: &Node) -> bool {
+pub(super) fn restart_if_rebooted(run: &mut Run<'_>, node: &Node) -> bool {
     if !run.has_another_boot(node) {
         return false;
     }
     run.warn("the node booted once more while it was being proven");
-    returned(run, node);
+    record_return(run, node);
     // What was accepted was the boot before.
     run.status.accepted_by.clear();
     run.enter(Phase::Verifying, "booted once more; proven anew");
@@ -68,15 +68,15 @@ pub(super) fn booted_again(run: &mut Run<'_>, node: &Node) -> bool {
 
 /// A new leader writes its term into the owner annotation before it goes on; under a halt that waits too. Only where
 /// the field still says cordoned: the same write would otherwise cordon anew what a person uncordoned.
-pub(super) fn restamp(run: &mut Run<'_>, node: &Node) -> bool {
-    let ours = run.is_marked_ours(node) && node.unschedulable && run.halt().is_free();
-    if ours && node.owner().is_some_and(|owner| owner.term != run.input.term) {
-        run.act(Act::Cordon {
+pub(super) fn update_owner_term(run: &mut Run<'_>, node: &Node) -> bool {
+    let owned = run.owns_node(node) && node.unschedulable && run.halt().is_free();
+    if owned && node.owner().is_some_and(|owner| owner.term != run.input.term) {
+        run.emit(Effect::Cordon {
             node: node.metadata.name.clone(),
             resource_version: node.metadata.resource_version.clone(),
             owner: Owner { maintenance: run.uid().to_owned(), term: run.input.term },
         });
-        run.look_again_in(SOON_SECONDS);
+        run.requeue_in(FAST_POLL_SECONDS);
         return true;
     }
     false
@@ -90,18 +90,19 @@ pub(super) fn note_matrix(run: &mut Run<'_>) {
 }
 
 /// Hold and halt do not make it red; they only keep the cordon.
-pub(super) fn is_green(findings: &[Finding]) -> bool {
-    let blocking = || findings.iter().filter(|finding| finding.stops() && finding.gate != GateId::Control);
+pub(super) fn all_pass(findings: &[Finding]) -> bool {
+    let blocking = || findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
     mutant!(RedTunnelPasses => return blocking().all(|finding| finding.gate == GateId::KubeletReachability));
     blocking().next().is_none()
 }
 
-fn hold_red(run: &mut Run<'_>, findings: &[Finding]) {
-    let worst = findings.iter().filter(|finding| finding.stops() && finding.gate != GateId::Control);
+fn hold_for_failed_gate(run: &mut Run<'_>, findings: &[Finding]) {
+    let worst = findings.iter().filter(|finding| finding.blocks() && finding.gate != GateId::Control);
     // The first of the worst, in table order.
     match worst.rev().max_by_key(|finding| finding.status) {
         Some(finding) => {
-            let meanwhile = if finding.gate == GateId::KubeletReachability { meanwhile(run) } else { String::new() };
+            let meanwhile =
+                if finding.gate == GateId::KubeletReachability { blocked_rebuilds(run) } else { String::new() };
             let (reason, why) = (finding.reason.as_str(), format!("{}{meanwhile}", finding.message));
             run.hold(reason, "critical", why);
         }
@@ -110,7 +111,7 @@ fn hold_red(run: &mut Run<'_>, findings: &[Finding]) {
 }
 
 /// What waits while the node stays cordoned: Longhorn does not rebuild on such a node.
-fn meanwhile(run: &Run<'_>) -> String {
+fn blocked_rebuilds(run: &Run<'_>) -> String {
     match &run.input.facts.longhorn_volumes {
         Observation::Absent { .. } | Observation::NotAsked => String::new(),
         Observation::Failed { .. } => "; how many volumes cannot rebuild meanwhile is not known".to_owned(),
@@ -129,7 +130,7 @@ fn meanwhile(run: &Run<'_>) -> String {
 }
 
 /// All green: count this sweep, and go on once enough of them, far enough apart, were green in a row.
-fn green(run: &mut Run<'_>, node: &Node) {
+fn count_passed_sweep(run: &mut Run<'_>, node: &Node) {
     let needed = run.settings().sweeps;
     if run.status.green_sweeps < needed {
         let matrix = run.input.facts.matrix.known();
@@ -147,13 +148,13 @@ fn green(run: &mut Run<'_>, node: &Node) {
         }
     }
     if run.status.green_sweeps < needed {
-        return run.look_again_in(run.settings().sweep_interval_seconds.clamp(1, LOOK_SECONDS));
+        return run.requeue_in(run.settings().sweep_interval_seconds.clamp(1, POLL_SECONDS));
     }
-    if held::hold_for_hold(run, node, "proven") {
+    if held::hold_if_node_on_hold(run, node, "proven") {
         return;
     }
     if run.waits_for_unhalt("proven") {
-        return run.look_again_in(LOOK_SECONDS);
+        return run.requeue_in(POLL_SECONDS);
     }
     if !canary::has_passed(run, node) {
         return;
@@ -164,7 +165,7 @@ fn green(run: &mut Run<'_>, node: &Node) {
         if let Some(message) = waiting.map(|finding| finding.message.clone()) {
             run.warn(message);
         }
-        return settle::leave_their_cordon(run, node);
+        return settle::finish_with_existing_cordon(run, node);
     }
     let matrix = run.status.matrix.as_ref().map(|matrix| matrix.after.clone()).unwrap_or_default();
     run.enter(Phase::Uncordoning, format!("proven: matrix {matrix}"));

@@ -44,28 +44,28 @@ fn record(world: &mut World, phase: &str) {
     }));
 }
 
-fn ours(world: &mut World) {
+fn cordoned_by_maint(world: &mut World) {
     cordoned(world, Some("maint"), json!({"maint.dev/owner": r#"{"maintenance":"uid-run","term":3}"#}));
 }
 
 fn check(case: &Case, nodes: &[String], is_dump: bool) -> PostCheck {
-    examine(&Asked { facts: &case.facts, settings: &case.settings, nodes, is_dump, now: case.now })
+    examine(&PostCheckInput { facts: &case.facts, settings: &case.settings, nodes, is_dump, now: case.now })
 }
 
-fn line<'a>(found: &'a PostCheck, id: &str) -> &'a Line {
+fn line<'a>(found: &'a PostCheck, id: &str) -> &'a CheckEntry {
     found.lines.iter().find(|line| line.id == id).unwrap_or_else(|| panic!("no line {id}: {found:?}"))
 }
 
 #[test]
-fn a_healthy_cluster_is_clear_and_says_why() {
+fn healthy_cluster_passes_with_a_message_per_check() {
     let case = world().case();
     let found = check(&case, &[], false);
     assert_eq!(found.verdict, Verdict::Clear, "{found:?}");
     let is_off = |id: &&str| GATES.iter().any(|gate| gate.id.as_str() == *id && gate.default_policy == Policy::Off);
-    let told: BTreeSet<&str> = found.lines.iter().map(|line| line.id).collect();
-    let wanted: BTreeSet<&str> = ids().into_iter().filter(|id| !is_off(id)).collect();
-    assert_eq!(told, wanted, "a line for each that is asked");
-    assert!(found.in_short().is_none() && found.not_asked.is_empty());
+    let reported: BTreeSet<&str> = found.lines.iter().map(|line| line.id).collect();
+    let expected: BTreeSet<&str> = ids().into_iter().filter(|id| !is_off(id)).collect();
+    assert_eq!(reported, expected, "a line for each that is asked");
+    assert!(found.summary().is_none() && found.skipped.is_empty());
     for (id, part) in [
         ("nodes-ready", "all 3 nodes are Ready"),
         ("control-plane", "3 etcd voters are healthy"),
@@ -78,12 +78,12 @@ fn a_healthy_cluster_is_clear_and_says_why() {
     ] {
         assert!(line(&found, id).message.contains(part), "{id}: {}", line(&found, id).message);
     }
-    let boots: Vec<&str> = line(&found, "boots").evidence.iter().map(|seen| seen.value.as_str()).collect();
+    let boots: Vec<&str> = line(&found, "boots").evidence.iter().map(|evidence| evidence.value.as_str()).collect();
     assert_eq!(boots, NODES.map(|name| format!("boot-{name}")));
 }
 
 #[test]
-fn one_fault_of_each_kind_comes_first_and_alone() {
+fn each_fault_is_reported_by_its_check() {
     type Row = (&'static str, fn(&mut World), fn(&mut Case), &'static str, Status, Reason, &'static str);
     const AS_IT_IS: fn(&mut Case) = |_| {};
     const NOTHING: fn(&mut World) = |_| {};
@@ -226,7 +226,7 @@ fn one_fault_of_each_kind_comes_first_and_alone() {
         (
             "our annotation on a cordon of somebody else",
             |w| {
-                ours(w);
+                cordoned_by_maint(w);
                 w.named(SourceId::Nodes, "worker2")["metadata"]["managedFields"][0]["manager"] =
                     json!("kubectl-cordon");
             },
@@ -239,7 +239,7 @@ fn one_fault_of_each_kind_comes_first_and_alone() {
         (
             "our cordon, its run at work",
             |w| {
-                ours(w);
+                cordoned_by_maint(w);
                 record(w, "Verifying");
             },
             AS_IT_IS,
@@ -251,7 +251,7 @@ fn one_fault_of_each_kind_comes_first_and_alone() {
         (
             "our cordon, its run over",
             |w| {
-                ours(w);
+                cordoned_by_maint(w);
                 record(w, "Failed");
             },
             AS_IT_IS,
@@ -262,7 +262,7 @@ fn one_fault_of_each_kind_comes_first_and_alone() {
         ),
         (
             "our cordon, its record gone",
-            ours,
+            cordoned_by_maint,
             AS_IT_IS,
             "cordons",
             Block,
@@ -295,29 +295,29 @@ fn one_fault_of_each_kind_comes_first_and_alone() {
             "daemon-sets could not be read (forbidden): no",
         ),
     ];
-    for (row, bend, bend_case, id, status, reason, message) in rows {
+    for (row, mutate, mutate_case, id, status, reason, message) in rows {
         let mut world = world();
-        bend(&mut world);
+        mutate(&mut world);
         let mut case = world.case();
-        bend_case(&mut case);
+        mutate_case(&mut case);
         let found = check(&case, &[], false);
         let line = line(&found, id);
         assert_eq!((line.status, line.reason), (status, reason), "{row}: {line:?}");
         assert!(line.message.contains(message), "{row}: {}", line.message);
         assert!(!line.evidence.is_empty(), "{row}: without evidence");
-        let wanted = match status {
+        let expected = match status {
             Block => Verdict::Blocked,
             Unknown => found.verdict.max(Verdict::Unknown),
             _ => Verdict::Clear,
         };
-        assert_eq!(found.verdict, wanted, "{row}: {found:?}");
+        assert_eq!(found.verdict, expected, "{row}: {found:?}");
         assert!(found.lines.is_sorted_by_key(|line| std::cmp::Reverse(line.status)), "{row}: worst first");
-        assert_eq!(found.in_short().is_some(), wanted != Verdict::Clear, "{row}");
+        assert_eq!(found.summary().is_some(), expected != Verdict::Clear, "{row}");
     }
 }
 
 #[test]
-fn of_named_nodes_workers_that_were_not_named_are_left_out() {
+fn unselected_workers_are_skipped() {
     let mut world = world();
     let worker = world.named(SourceId::Nodes, "worker3");
     worker["metadata"]["labels"] = json!({});
@@ -351,20 +351,20 @@ fn of_named_nodes_workers_that_were_not_named_are_left_out() {
 }
 
 #[test]
-fn a_dump_is_not_blamed_for_what_only_a_live_cluster_can_answer() {
+fn dump_skips_checks_that_need_a_live_cluster() {
     let mut case = world().case();
     (case.facts.api_servers, case.facts.matrix) = (Observation::NotAsked, Observation::NotAsked);
     let dump = check(&case, &[], true);
     assert_eq!(dump.verdict, Verdict::Clear, "{dump:?}");
-    assert_eq!(dump.not_asked, [SourceId::ApiServers, SourceId::Matrix]);
+    assert_eq!(dump.skipped, [SourceId::ApiServers, SourceId::Matrix]);
     assert_eq!(line(&dump, "kubelet-reachability").reason, Reason::NotAsked);
     assert!(line(&dump, "control-plane").message.contains("3 etcd voters are healthy"), "{dump:?}");
     let live = check(&case, &[], false);
-    assert_eq!((live.verdict, live.not_asked.len()), (Verdict::Unknown, 0), "{live:?}");
+    assert_eq!((live.verdict, live.skipped.len()), (Verdict::Unknown, 0), "{live:?}");
 }
 
 #[test]
-fn no_node_at_all_proves_nothing() {
+fn cluster_without_nodes_is_unknown() {
     let mut world = world();
     world.of(SourceId::Nodes).clear();
     let found = check(&world.case(), &[], false);
@@ -373,9 +373,9 @@ fn no_node_at_all_proves_nothing() {
 }
 
 #[test]
-fn nobody_answers_only_where_there_was_no_connection() {
+fn only_transport_errors_and_timeouts_are_connection_errors() {
     let mut case = world().case();
-    assert!(PostCheck::nobody_answers(&case.facts).is_none());
+    assert!(PostCheck::connection_error(&case.facts).is_none());
     for (kind, silent) in [
         (FailureKind::Transport, true),
         (FailureKind::Timeout, true),
@@ -383,12 +383,12 @@ fn nobody_answers_only_where_there_was_no_connection() {
         (FailureKind::Server, false),
     ] {
         case.facts.nodes = Observation::Failed { kind, detail: "x".to_owned(), at: now() };
-        assert_eq!(PostCheck::nobody_answers(&case.facts).is_some(), silent, "{kind}");
+        assert_eq!(PostCheck::connection_error(&case.facts).is_some(), silent, "{kind}");
     }
 }
 
 #[test]
-fn everything_that_is_read_is_asked_for() {
+fn sources_cover_all_checks() {
     let sources = sources(&Settings::default());
     for source in [SourceId::Matrix, SourceId::DaemonSets, SourceId::Maintenances, SourceId::LonghornVolumes] {
         assert!(sources.contains(&source), "{source}");
@@ -397,11 +397,11 @@ fn everything_that_is_read_is_asked_for() {
 }
 
 #[test]
-fn alerts_count_only_where_they_are_asked_at_settle() {
+fn alerts_count_only_when_configured_for_settle() {
     let mut case = world().case();
     case.settings.gates.insert(GateId::Alerts, Policy::Require);
-    for (moment, asked) in [(Moment::Start, false), (Moment::Settle, true)] {
+    for (moment, request) in [(Moment::Start, false), (Moment::Settle, true)] {
         case.settings.alerts.moments = vec![moment];
-        assert_eq!(check(&case, &[], false).lines.iter().any(|line| line.id == "alerts"), asked, "{moment}");
+        assert_eq!(check(&case, &[], false).lines.iter().any(|line| line.id == "alerts"), request, "{moment}");
     }
 }

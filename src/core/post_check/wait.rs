@@ -11,7 +11,7 @@ pub enum Next {
     /// Look again.
     Again,
     /// The time is over.
-    GaveUp,
+    TimedOut,
 }
 
 /// A wait. Times are counted from its beginning, on a clock that nobody sets.
@@ -38,7 +38,7 @@ impl Wait {
     }
 
     /// It was looked, and this is what was seen; none if nobody answered. A break begins anew.
-    pub fn look(&mut self, verdict: Option<Verdict>, elapsed: Duration) -> Next {
+    pub fn observe(&mut self, verdict: Option<Verdict>, elapsed: Duration) -> Next {
         if verdict == Some(Verdict::Clear) {
             let since = *self.clear_since.get_or_insert(elapsed);
             let once = self.timeout.is_zero();
@@ -48,7 +48,7 @@ impl Wait {
         } else {
             self.clear_since = None;
         }
-        if elapsed >= self.timeout { Next::GaveUp } else { Next::Again }
+        if elapsed >= self.timeout { Next::TimedOut } else { Next::Again }
     }
 }
 
@@ -57,33 +57,33 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_wait_ends_well_only_after_an_unbroken_time() {
+    fn wait_succeeds_only_after_a_continuous_healthy_period() {
         const CLEAR: Option<Verdict> = Some(Verdict::Clear);
-        const RED: Option<Verdict> = Some(Verdict::Blocked);
+        const BLOCKED: Option<Verdict> = Some(Verdict::Blocked);
         // Name, timeout, settle, looks at seconds, what the last one says.
         type Row = (&'static str, u64, u64, &'static [(u64, Option<Verdict>)], Next);
         let rows: [Row; 12] = [
             ("well at once, no settling", 60, 0, &[(0, CLEAR)], Next::Done),
             ("once and well, whatever settling asks", 0, 30, &[(0, CLEAR)], Next::Done),
-            ("once and red", 0, 30, &[(0, RED)], Next::GaveUp),
-            ("once and nobody answers", 0, 30, &[(0, None)], Next::GaveUp),
+            ("once and red", 0, 30, &[(0, BLOCKED)], Next::TimedOut),
+            ("once and nobody answers", 0, 30, &[(0, None)], Next::TimedOut),
             ("well, not yet long enough", 60, 30, &[(0, CLEAR), (29, CLEAR)], Next::Again),
             ("well for long enough", 60, 30, &[(0, CLEAR), (30, CLEAR)], Next::Done),
-            ("a break begins anew", 90, 30, &[(0, CLEAR), (20, RED), (25, CLEAR), (50, CLEAR)], Next::Again),
+            ("a break begins anew", 90, 30, &[(0, CLEAR), (20, BLOCKED), (25, CLEAR), (50, CLEAR)], Next::Again),
             ("silence is a break too", 90, 30, &[(0, CLEAR), (20, None), (25, CLEAR), (55, CLEAR)], Next::Done),
             ("unknown is a break", 90, 30, &[(0, CLEAR), (20, Some(Verdict::Unknown)), (40, CLEAR)], Next::Again),
-            ("red until the end", 60, 30, &[(0, RED), (60, RED)], Next::GaveUp),
-            ("well too late", 60, 30, &[(0, RED), (40, CLEAR), (61, CLEAR)], Next::GaveUp),
-            ("silent until the end", 60, 30, &[(0, None), (60, None)], Next::GaveUp),
+            ("red until the end", 60, 30, &[(0, BLOCKED), (60, BLOCKED)], Next::TimedOut),
+            ("well too late", 60, 30, &[(0, BLOCKED), (40, CLEAR), (61, CLEAR)], Next::TimedOut),
+            ("silent until the end", 60, 30, &[(0, None), (60, None)], Next::TimedOut),
         ];
-        for (row, timeout, settle, looks, wanted) in rows {
+        for (row, timeout, settle, observations, expected) in rows {
             let mut wait = Wait::new(Duration::from_secs(timeout), Duration::from_secs(settle));
             let mut last = Next::Again;
-            for (seconds, verdict) in looks {
+            for (seconds, verdict) in observations {
                 assert_eq!(last, Next::Again, "{row}: it went on");
-                last = wait.look(*verdict, Duration::from_secs(*seconds));
+                last = wait.observe(*verdict, Duration::from_secs(*seconds));
             }
-            assert_eq!(last, wanted, "{row}");
+            assert_eq!(last, expected, "{row}");
         }
     }
 }

@@ -7,7 +7,7 @@ use super::{Input, records};
 use crate::api::names::ANNOTATION_KURED_IN_PROGRESS;
 use crate::api::{Lenient, Phase, Trigger};
 use crate::facts::{Item, Maintenance};
-use crate::plan::{Place, annotated_nodes, place_of};
+use crate::plan::{QueueKey, annotated_nodes, queue_key};
 
 /// A node that would be maintained.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -15,7 +15,7 @@ pub struct Candidate {
     /// The node.
     pub node: String,
     /// Who or what wishes it, for people; none where nothing does.
-    pub wish: Option<String>,
+    pub request: Option<String>,
     /// The record, where one is written down.
     pub record: Option<String>,
     /// Since when it waits.
@@ -48,7 +48,7 @@ pub struct Candidates {
     /// In order. Those that wish a reboot; all nodes where none does, or where that is not known.
     pub nodes: Vec<Candidate>,
     /// Whether they wish it.
-    pub wished: bool,
+    pub requested: bool,
     /// Why it is not known who wishes a reboot.
     pub unknown: Option<String>,
     /// What is at work already.
@@ -68,21 +68,21 @@ pub fn candidates(input: &Input<'_>, all: &[String]) -> Candidates {
             (waiting, in_flight, bad.map(|bad| format!("{} could not be understood, and may come first", bad.object)))
         }
     };
-    let mut nodes: Vec<Candidate> = waiting.into_iter().map(written_down).collect();
-    nodes.extend(not_written_down(input, &nodes, &in_flight));
-    let wished = !nodes.is_empty();
-    if !wished {
+    let mut nodes: Vec<Candidate> = waiting.into_iter().map(from_maintenance).collect();
+    nodes.extend(from_annotations(input, &nodes, &in_flight));
+    let requested = !nodes.is_empty();
+    if !requested {
         let free = |name: &&String| !in_flight.iter().any(|run| run.node == **name);
-        nodes = all.iter().filter(free).map(|name| unwished(name)).collect();
+        nodes = all.iter().filter(free).map(|name| without_request(name)).collect();
     }
-    nodes.sort_by(|a, b| place(input, a).cmp(&place(input, b)));
-    Candidates { nodes, wished, unknown, in_flight }
+    nodes.sort_by(|a, b| sort_key(input, a).cmp(&sort_key(input, b)));
+    Candidates { nodes, requested, unknown, in_flight }
 }
 
-fn written_down(record: &Maintenance) -> Candidate {
+fn from_maintenance(record: &Maintenance) -> Candidate {
     Candidate {
         node: record.node_name.clone(),
-        wish: Some(format!("{}, {}", record.metadata.name, record.trigger)),
+        request: Some(format!("{}, {}", record.metadata.name, record.trigger)),
         record: Some(record.metadata.name.clone()),
         since: record.created,
         manual: record.trigger == Trigger::Manual,
@@ -90,10 +90,10 @@ fn written_down(record: &Maintenance) -> Candidate {
 }
 
 /// Wishes that are seen on nodes and have no record yet: it is written a moment later, and is the youngest then.
-fn not_written_down(input: &Input<'_>, known: &[Candidate], in_flight: &[InFlight]) -> Vec<Candidate> {
+fn from_annotations(input: &Input<'_>, known: &[Candidate], in_flight: &[InFlight]) -> Vec<Candidate> {
     let annotated = annotated_nodes(input.facts);
     let known = |name: &str| known.iter().any(|one| one.node == name) || in_flight.iter().any(|run| run.node == name);
-    let wish = |node: &crate::facts::Node| {
+    let request = |node: &crate::facts::Node| {
         let name = node.metadata.name.as_str();
         let by = if annotated.contains(name) {
             "annotated, no record yet"
@@ -102,19 +102,19 @@ fn not_written_down(input: &Input<'_>, known: &[Candidate], in_flight: &[InFligh
         } else {
             return None;
         };
-        (!known(name)).then(|| Candidate { wish: Some(by.to_owned()), ..unwished(name) })
+        (!known(name)).then(|| Candidate { request: Some(by.to_owned()), ..without_request(name) })
     };
-    input.facts.nodes.good().filter_map(wish).collect()
+    input.facts.nodes.good().filter_map(request).collect()
 }
 
-fn unwished(name: &str) -> Candidate {
-    Candidate { node: name.to_owned(), wish: None, record: None, since: None, manual: false }
+fn without_request(name: &str) -> Candidate {
+    Candidate { node: name.to_owned(), request: None, record: None, since: None, manual: false }
 }
 
 /// A person's wishes first, since they wait for nobody; the rest as runs wait for each other.
-fn place<'a>(input: &Input<'_>, one: &'a Candidate) -> (bool, Place<'a>) {
+fn sort_key<'a>(input: &Input<'_>, one: &'a Candidate) -> (bool, QueueKey<'a>) {
     let name = one.record.as_ref().unwrap_or(&one.node);
     // Only a wish without a record is as young as now; a record without an age is the oldest, as for a run.
     let since = if one.record.is_some() { one.since } else { Some(input.now) };
-    (!one.manual, place_of(&one.node, since, name, input.leader))
+    (!one.manual, queue_key(&one.node, since, name, input.leader))
 }

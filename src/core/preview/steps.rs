@@ -24,18 +24,18 @@ pub struct Step {
 }
 
 /// Before commit.
-const PUT_BACK: &str = "else everything is put back";
+const ROLLS_BACK: &str = "else everything is put back";
 /// After commit.
 const HELD: &str = "else the node is held, cordoned, and a person is told";
 
 pub(super) fn steps(
     settings: &Settings,
-    question: &GateInput<'_>,
+    input: &GateInput<'_>,
     action: Option<Action>,
     drain: Option<&Drain>,
 ) -> Vec<Step> {
     let run = &settings.run;
-    let (node, reboots) = (question.target, question.scope.reboots);
+    let (node, reboots) = (input.target, input.scope.reboots);
     let step = |phase, what: String, limit: Option<i64>, late| Step {
         phase,
         what,
@@ -44,14 +44,19 @@ pub(super) fn steps(
     };
     let comes_back = if reboots { "Ready with a new boot ID" } else { "Ready, and the end of what was done" };
     vec![
-        step(Phase::Cordoning, cordon(question, action), Some(run.handover_timeout_seconds), PUT_BACK),
-        match question.strategy {
-            Strategy::Drain => step(Phase::Draining, drained(drain), Some(run.drain_timeout_seconds), PUT_BACK),
-            Strategy::CordonOnly => step(Phase::Draining, "evict no pod".to_owned(), None, PUT_BACK),
+        step(Phase::Cordoning, cordon(input, action), Some(run.handover_timeout_seconds), ROLLS_BACK),
+        match input.strategy {
+            Strategy::Drain => {
+                step(Phase::Draining, describe_drain(drain), Some(run.drain_timeout_seconds), ROLLS_BACK)
+            }
+            Strategy::CordonOnly => step(Phase::Draining, "evict no pod".to_owned(), None, ROLLS_BACK),
         },
         step(
             Phase::Acting,
-            format!("ask all gates anew, then {}; once that has begun nothing is undone", act(settings, node, action)),
+            format!(
+                "ask all gates anew, then {}; once that has begun nothing is undone",
+                describe_action(settings, node, action)
+            ),
             Some(run.handover_timeout_seconds),
             "if it has not begun by then everything is put back",
         ),
@@ -61,12 +66,12 @@ pub(super) fn steps(
             format!(
                 "prove it: every API server reaches its kubelet, {} sweeps in a row; its DaemonSets are back{}",
                 run.sweeps,
-                if question.settings.canary.enabled { "; a canary there gets answers from DNS" } else { "" }
+                if input.settings.canary.enabled { "; a canary there gets answers from DNS" } else { "" }
             ),
             Some(run.verify_timeout_seconds),
             HELD,
         ),
-        step(Phase::Uncordoning, uncordon(question), None, HELD),
+        step(Phase::Uncordoning, uncordon(input), None, HELD),
         step(
             Phase::Settling,
             format!(
@@ -80,13 +85,13 @@ pub(super) fn steps(
 }
 
 /// It is unschedulable already, by whomever.
-fn is_cordoned(question: &GateInput<'_>) -> bool {
-    question.facts.nodes.good().any(|node| node.metadata.name == question.target && node.unschedulable)
+fn is_cordoned(input: &GateInput<'_>) -> bool {
+    input.facts.nodes.good().any(|node| node.metadata.name == input.target && node.unschedulable)
 }
 
-fn cordon(question: &GateInput<'_>, action: Option<Action>) -> String {
-    let node = question.target;
-    let already = if is_cordoned(question) { " (it is cordoned already)" } else { "" };
+fn cordon(input: &GateInput<'_>, action: Option<Action>) -> String {
+    let node = input.target;
+    let already = if is_cordoned(input) { " (it is cordoned already)" } else { "" };
     let lock = match action {
         Some(Action::Pod | Action::External) => "; where kured is installed, hold its lock meanwhile",
         Some(Action::Kured) | None => "",
@@ -94,7 +99,7 @@ fn cordon(question: &GateInput<'_>, action: Option<Action>) -> String {
     format!("cordon {node}{already}{lock}")
 }
 
-fn drained(drain: Option<&Drain>) -> String {
+fn describe_drain(drain: Option<&Drain>) -> String {
     let Some(Drain::Planned(plan)) = drain else { return "evict its pods: which ones is not known".to_owned() };
     let pods = count(plan.planned(), "pod");
     if !plan.never.is_empty() {
@@ -111,7 +116,7 @@ fn drained(drain: Option<&Drain>) -> String {
     }
 }
 
-fn act(settings: &Settings, node: &str, action: Option<Action>) -> String {
+fn describe_action(settings: &Settings, node: &str, action: Option<Action>) -> String {
     match action {
         Some(Action::Kured) => format!("let kured reboot {node}, once, when it asks after the cordon"),
         Some(Action::Pod) => format!("run `{}` on {node} by a pod", settings.action.pod.command.join(" ")),
@@ -122,10 +127,10 @@ fn act(settings: &Settings, node: &str, action: Option<Action>) -> String {
     }
 }
 
-fn uncordon(question: &GateInput<'_>) -> String {
-    if is_cordoned(question) {
-        format!("leave the cordon of {} to who set it", question.target)
+fn uncordon(input: &GateInput<'_>) -> String {
+    if is_cordoned(input) {
+        format!("leave the cordon of {} to who set it", input.target)
     } else {
-        format!("uncordon {}", question.target)
+        format!("uncordon {}", input.target)
     }
 }

@@ -5,7 +5,7 @@ use serde_json::{Value, json};
 use super::*;
 use crate::api::Reason;
 use crate::config::Settings;
-use crate::drain::Verdict as OfBudget;
+use crate::drain::BudgetVerdict as OfBudget;
 use crate::facts::FailureKind;
 use crate::gates::testing::{Case, World, now};
 
@@ -52,10 +52,10 @@ fn record(node: &str, trigger: &str, phase: &str, created: &str) -> Value {
 }
 
 /// The healthy world with one pod of a Deployment on `worker2`, bent.
-fn world(bend: impl FnOnce(&mut World)) -> World {
+fn world(mutate: impl FnOnce(&mut World)) -> World {
     let mut world = World::healthy().with_kured();
     world.of(SourceId::TargetPods).push(web());
-    bend(&mut world);
+    mutate(&mut world);
     world
 }
 
@@ -63,24 +63,24 @@ fn input<'a>(case: &'a Case, settings: &'a Settings) -> Input<'a> {
     Input { facts: &case.facts, settings, leader: None, scope: None, manual: false, now: now(), at: None }
 }
 
-fn of(settings: &Settings, bend: impl FnOnce(&mut World)) -> Preview {
-    let case = world(bend).case();
+fn preview_of(settings: &Settings, mutate: impl FnOnce(&mut World)) -> Preview {
+    let case = world(mutate).case();
     node(&input(&case, settings), "worker2").expect("a scope that there is")
 }
 
-fn stopping(preview: &Preview) -> Vec<Reason> {
-    preview.findings.iter().filter(|finding| finding.stops()).map(|finding| finding.reason).collect()
+fn blocking_reasons(preview: &Preview) -> Vec<Reason> {
+    preview.findings.iter().filter(|finding| finding.blocks()).map(|finding| finding.reason).collect()
 }
 
 #[test]
-fn a_free_node_begins_now_in_all_its_steps() {
-    let preview = of(&settings(NIGHT), |_| {});
-    assert_eq!((preview.verdict, stopping(&preview)), (Verdict::Clear, vec![]));
+fn unblocked_node_starts_now_with_all_steps() {
+    let preview = preview_of(&settings(NIGHT), |_| {});
+    assert_eq!((preview.verdict, blocking_reasons(&preview)), (Verdict::Clear, vec![]));
     assert_eq!((preview.begins.when, preview.begins.by_itself), (Begin::Now, true));
     assert_eq!(preview.begins.opening.as_deref(), Some("night-2026-11-30"));
     assert_eq!(preview.acts.action, Some(Action::Kured));
     let phases: Vec<Phase> = preview.steps.iter().map(|step| step.phase).collect();
-    let wanted = [
+    let expected = [
         Phase::Cordoning,
         Phase::Draining,
         Phase::Acting,
@@ -89,7 +89,7 @@ fn a_free_node_begins_now_in_all_its_steps() {
         Phase::Uncordoning,
         Phase::Settling,
     ];
-    assert_eq!(phases, wanted);
+    assert_eq!(phases, expected);
 }
 
 #[test]
@@ -100,20 +100,20 @@ fn each_outcome_has_its_verdict_and_its_reason() {
     let rows: Vec<(&str, Preview, Verdict, Vec<Reason>)> = vec![
         (
             "held by a budget now: the drain waits for it",
-            of(&settings, budgets(budget(2, 2, 3))),
+            preview_of(&settings, budgets(budget(2, 2, 3))),
             Verdict::Clear,
             vec![],
         ),
         (
             "never drains: a budget for ever",
-            of(&settings, budgets(budget(1, 1, 1))),
+            preview_of(&settings, budgets(budget(1, 1, 1))),
             Verdict::Blocked,
             vec![Reason::DisruptionBudgetPermanent],
         ),
-        ("never drains: a bare pod", of(&settings, bare), Verdict::Blocked, vec![Reason::PodWithoutController]),
+        ("never drains: a bare pod", preview_of(&settings, bare), Verdict::Blocked, vec![Reason::PodWithoutController]),
         (
             "another node is away",
-            of(&settings, |world| {
+            preview_of(&settings, |world| {
                 world.named(SourceId::Nodes, "worker1")["spec"]["unschedulable"] = json!(true);
             }),
             Verdict::Blocked,
@@ -121,7 +121,7 @@ fn each_outcome_has_its_verdict_and_its_reason() {
         ),
         (
             "at work already",
-            of(&settings, |world| {
+            preview_of(&settings, |world| {
                 world.of(SourceId::Maintenances).push(record("worker2", "manual", "Draining", "01:00:00"));
             }),
             Verdict::Blocked,
@@ -129,16 +129,16 @@ fn each_outcome_has_its_verdict_and_its_reason() {
         ),
     ];
     for (row, preview, verdict, reasons) in rows {
-        assert_eq!(preview.verdict, verdict, "{row}: {:?}", stopping(&preview));
-        assert_eq!(stopping(&preview), reasons, "{row}");
+        assert_eq!(preview.verdict, verdict, "{row}: {:?}", blocking_reasons(&preview));
+        assert_eq!(blocking_reasons(&preview), reasons, "{row}");
     }
 }
 
 #[test]
-fn a_budget_that_allows_none_now_is_told_and_has_no_estimate() {
-    let preview = of(&settings(NIGHT), |world| world.of(SourceId::PodDisruptionBudgets).push(budget(2, 2, 3)));
+fn blocking_budget_is_reported_without_an_estimate() {
+    let preview = preview_of(&settings(NIGHT), |world| world.of(SourceId::PodDisruptionBudgets).push(budget(2, 2, 3)));
     let Some(Drain::Planned(plan)) = preview.drain else { panic!("a drain is planned") };
-    assert_eq!(plan.budgets_that_are(OfBudget::Now).count(), 1);
+    assert_eq!(plan.budgets_with(OfBudget::Now).count(), 1);
     assert_eq!(plan.estimate_seconds, None);
 }
 
@@ -146,7 +146,7 @@ fn a_budget_that_allows_none_now_is_told_and_has_no_estimate() {
 type Fail = fn(&mut Facts);
 
 #[test]
-fn what_could_not_be_read_is_unknown_and_never_empty() {
+fn unreadable_source_is_unknown_not_empty() {
     fn failed<T>() -> Observation<T> {
         Observation::Failed { kind: FailureKind::Partial, detail: "no file in the dump".to_owned(), at: now() }
     }
@@ -162,7 +162,7 @@ fn what_could_not_be_read_is_unknown_and_never_empty() {
         let mut case = world(|_| {}).case();
         fail(&mut case.facts);
         let preview = node(&input(&case, &settings), "worker2").expect("a scope");
-        assert_eq!(preview.verdict, Verdict::Unknown, "{row}: {:?}", stopping(&preview));
+        assert_eq!(preview.verdict, Verdict::Unknown, "{row}: {:?}", blocking_reasons(&preview));
     }
     let mut case = world(|_| {}).case();
     case.facts.replica_sets = failed();
@@ -172,24 +172,24 @@ fn what_could_not_be_read_is_unknown_and_never_empty() {
 }
 
 #[test]
-fn a_switched_off_gate_does_not_make_a_drain_end() {
+fn impossible_drain_blocks_even_with_the_gate_off() {
     let off = settings(&format!("{NIGHT}[gates]\nworkloads = \"off\"\n"));
-    let preview = of(&off, |world| world.of(SourceId::TargetPods).push(pod("bare", json!([]))));
-    assert_eq!((preview.verdict, stopping(&preview)), (Verdict::Blocked, vec![]));
+    let preview = preview_of(&off, |world| world.of(SourceId::TargetPods).push(pod("bare", json!([]))));
+    assert_eq!((preview.verdict, blocking_reasons(&preview)), (Verdict::Blocked, vec![]));
 }
 
 #[test]
-fn another_time_moves_what_goes_by_the_clock_and_nothing_else() {
+fn another_time_affects_only_time_dependent_gates() {
     let settings = settings(NIGHT);
     let halt = |until: &str| {
         json!({"metadata": {"name": "maint-control", "namespace": "maint"},
             "data": {"halt": json!({"by": "anna", "reason": "x", "since": "2026-11-29T00:00:00Z", "until": until}).to_string()}})
     };
-    let sick = |world: &mut World| {
+    let unhealthy = |world: &mut World| {
         world.named(SourceId::Nodes, "worker1")["spec"]["unschedulable"] = json!(true);
     };
-    let at = |bend: &dyn Fn(&mut World), time: &str| {
-        let case = world(|world| bend(world)).case();
+    let at = |mutate: &dyn Fn(&mut World), time: &str| {
+        let case = world(|world| mutate(world)).case();
         let input = Input { at: Some(time.parse().expect("a time")), ..input(&case, &settings) };
         node(&input, "worker2").expect("a scope")
     };
@@ -220,22 +220,22 @@ fn another_time_moves_what_goes_by_the_clock_and_nothing_else() {
         ("the halt is over", at(&halted, "2026-12-07T00:45:00Z"), Verdict::Clear, vec![], Begin::Now),
         (
             "a sick node stays sick",
-            at(&sick, "2026-12-07T00:30:00Z"),
+            at(&unhealthy, "2026-12-07T00:30:00Z"),
             Verdict::Blocked,
             vec![Reason::TooManyUnavailable],
             Begin::Now,
         ),
     ];
     for (row, preview, verdict, reasons, begin) in rows {
-        assert_eq!((preview.verdict, stopping(&preview)), (verdict, reasons), "{row}");
+        assert_eq!((preview.verdict, blocking_reasons(&preview)), (verdict, reasons), "{row}");
         assert_eq!(preview.begins.when, begin, "{row}: {}", preview.begins.message);
-        let seen = preview.findings.iter().filter_map(|finding| finding.observed_at).max();
-        assert!(seen.is_none_or(|seen| seen <= now()), "{row}: nothing was seen later than now");
+        let observed = preview.findings.iter().filter_map(|finding| finding.observed_at).max();
+        assert!(observed.is_none_or(|observed| observed <= now()), "{row}: nothing was seen later than now");
     }
 }
 
 #[test]
-fn when_it_begins_is_said_of_every_trigger_and_mode() {
+fn start_time_for_each_trigger_and_mode() {
     let observe = NIGHT.replace("auto", "observe");
     // A file that says so is refused; what is taken on later need not be.
     let short = Settings { expected_duration_seconds: 7201, ..settings(NIGHT) };
@@ -289,24 +289,24 @@ fn when_it_begins_is_said_of_every_trigger_and_mode() {
 }
 
 #[test]
-fn a_record_that_waits_says_who_acts_and_how() {
+fn pending_maintenance_sets_action_and_strategy() {
     let settings = settings(NIGHT);
-    let mut wish = record("worker2", "manual", "Pending", "01:00:00");
-    wish["spec"]["scope"] = json!("service-restart");
-    wish["spec"]["strategy"] = json!("drain");
-    let case = world(|world| world.of(SourceId::Maintenances).push(wish)).case();
+    let mut request = record("worker2", "manual", "Pending", "01:00:00");
+    request["spec"]["scope"] = json!("service-restart");
+    request["spec"]["strategy"] = json!("drain");
+    let case = world(|world| world.of(SourceId::Maintenances).push(request)).case();
     let preview = node(&input(&case, &settings), "worker2").expect("a scope");
     assert_eq!(preview.scope.name, "service-restart");
     assert_eq!((preview.strategy, preview.trigger), (Strategy::Drain, Trigger::Manual));
     assert_eq!(preview.acts.action, Some(Action::Pod));
-    assert_eq!(preview.wish.as_deref(), Some("worker2-010000"));
+    assert_eq!(preview.request.as_deref(), Some("worker2-010000"));
     let other = Input { scope: Some("power-off"), ..input(&case, &settings) };
     let preview = node(&other, "worker2").expect("a scope");
-    assert_eq!((preview.wish, preview.trigger), (None, Trigger::Unattended), "another scope is another wish");
+    assert_eq!((preview.request, preview.trigger), (None, Trigger::Unattended), "another scope is another wish");
 }
 
 #[test]
-fn kured_is_not_asked_where_another_acts() {
+fn kured_gate_is_skipped_for_other_actions() {
     let not_gated = |world: &mut World| {
         for source in [SourceId::DaemonSets, SourceId::KuredPods] {
             for document in world.of(source) {
@@ -325,27 +325,32 @@ fn kured_is_not_asked_where_another_acts() {
         ),
     ];
     for (row, text, action, verdict) in rows {
-        let preview = of(&settings(&text), not_gated);
-        assert_eq!((preview.acts.action, preview.verdict), (action, verdict), "{row}: {:?}", stopping(&preview));
+        let preview = preview_of(&settings(&text), not_gated);
+        assert_eq!(
+            (preview.acts.action, preview.verdict),
+            (action, verdict),
+            "{row}: {:?}",
+            blocking_reasons(&preview)
+        );
     }
 }
 
 #[test]
-fn wishes_are_taken_in_the_order_in_which_runs_wait() {
+fn candidates_are_in_queue_order() {
     let settings = settings(NIGHT);
     let all: Vec<String> = ["worker1", "worker2", "worker3"].map(str::to_owned).to_vec();
     let names = |records: Vec<Value>, leader: Option<&str>| {
         let case = world(|world| world.of(SourceId::Maintenances).extend(records)).case();
         let found = candidates(&Input { leader, ..input(&case, &settings) }, &all);
         let names: Vec<String> = found.nodes.iter().map(|one| one.node.clone()).collect();
-        (found.wished, names.join(" "), found.in_flight.len())
+        (found.requested, names.join(" "), found.in_flight.len())
     };
-    let wish = |node: &str, trigger: &str, created: &str| record(node, trigger, "Pending", created);
+    let request = |node: &str, trigger: &str, created: &str| record(node, trigger, "Pending", created);
     let three = || {
         vec![
-            wish("worker1", "unattended", "01:02:00"),
-            wish("worker2", "unattended", "01:01:00"),
-            wish("worker3", "unattended", "01:03:00"),
+            request("worker1", "unattended", "01:02:00"),
+            request("worker2", "unattended", "01:01:00"),
+            request("worker3", "unattended", "01:03:00"),
         ]
     };
     let rows = [
@@ -355,7 +360,7 @@ fn wishes_are_taken_in_the_order_in_which_runs_wait() {
         ("the leader's node last", three(), Some("worker2"), (true, "worker1 worker3 worker2", 0)),
         (
             "a person waits for nobody",
-            [three(), vec![wish("worker4", "manual", "01:09:00")]].concat(),
+            [three(), vec![request("worker4", "manual", "01:09:00")]].concat(),
             None,
             (true, "worker4 worker2 worker1 worker3", 0),
         ),
@@ -364,19 +369,19 @@ fn wishes_are_taken_in_the_order_in_which_runs_wait() {
             vec![
                 record("worker1", "unattended", "Draining", "01:00:00"),
                 record("worker2", "unattended", "Succeeded", "01:00:00"),
-                wish("worker3", "unattended", "01:03:00"),
+                request("worker3", "unattended", "01:03:00"),
             ],
             None,
             (true, "worker3", 1),
         ),
     ];
-    for (row, records, leader, (wished, wanted, in_flight)) in rows {
-        assert_eq!(names(records, leader), (wished, wanted.to_owned(), in_flight), "{row}");
+    for (row, records, leader, (requested, expected, in_flight)) in rows {
+        assert_eq!(names(records, leader), (requested, expected.to_owned(), in_flight), "{row}");
     }
 }
 
 #[test]
-fn a_wish_that_is_not_written_down_yet_is_the_youngest() {
+fn request_without_a_maintenance_is_the_newest() {
     let settings = settings(NIGHT);
     let case = world(|world| {
         world.named(SourceId::Nodes, "worker1")["metadata"]["annotations"] = json!({"maint.dev/reboot-requested": "x"});
@@ -384,12 +389,12 @@ fn a_wish_that_is_not_written_down_yet_is_the_youngest() {
     })
     .case();
     let found = candidates(&input(&case, &settings), &[]);
-    let told: Vec<String> = found.nodes.iter().map(|one| one.wish.clone().unwrap_or_default()).collect();
-    assert_eq!(told, ["worker3-005900, unattended", "annotated, no record yet"]);
+    let requests: Vec<String> = found.nodes.iter().map(|one| one.request.clone().unwrap_or_default()).collect();
+    assert_eq!(requests, ["worker3-005900, unattended", "annotated, no record yet"]);
 }
 
 #[test]
-fn records_that_could_not_be_read_leave_open_who_wishes() {
+fn unreadable_maintenances_make_the_order_unknown() {
     let settings = settings(NIGHT);
     let all = ["worker1".to_owned()];
     let mut odd = record("worker2", "unattended", "Pending", "01:00:00");

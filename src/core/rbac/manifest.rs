@@ -1,6 +1,6 @@
 //! The table of rights as YAML for kubectl: a role and a binding for each account and place.
 
-use super::{Account, Grant, Part, Place, Subject, grants};
+use super::{Account, DeployComponent, Permission, RbacScope, RuleTarget, permissions};
 
 const HEAD: &str = "\
 # Generated from the table in src/core/api/rights by `MAINT_BLESS=1 cargo test --test it deploy`: change it there.
@@ -8,29 +8,30 @@ const HEAD: &str = "\
 const RBAC: &str = "rbac.authorization.k8s.io";
 
 /// The roles and bindings of one folder.
-pub(super) fn text(part: Part) -> String {
-    let grants: Vec<Grant> = grants().into_iter().filter(|grant| grant.part == part).collect();
+pub(super) fn text(component: DeployComponent) -> String {
+    let grants: Vec<Permission> =
+        permissions().into_iter().filter(|permission| permission.component == component).collect();
     let mut text = HEAD.to_owned();
     for account in Account::ALL {
-        let of_account = || grants.iter().filter(|grant| grant.account == *account);
-        let mut places: Vec<Place> = of_account().map(|grant| grant.place).collect();
-        places.sort_unstable();
-        places.dedup();
-        for place in places {
-            let of_place: Vec<&Grant> = of_account().filter(|grant| grant.place == place).collect();
-            text.push_str(&role(*account, place, &of_place));
-            if account.is_ours() {
-                text.push_str(&binding(*account, place));
+        let of_account = || grants.iter().filter(|permission| permission.account == *account);
+        let mut scopes: Vec<RbacScope> = of_account().map(|permission| permission.scope).collect();
+        scopes.sort_unstable();
+        scopes.dedup();
+        for scope in scopes {
+            let of_place: Vec<&Permission> = of_account().filter(|permission| permission.scope == scope).collect();
+            text.push_str(&role(*account, scope, &of_place));
+            if account.is_service_account() {
+                text.push_str(&binding(*account, scope));
             }
         }
     }
     text
 }
 
-fn head(kind: &str, account: Account, place: Place) -> String {
-    let (prefix, namespace) = match place {
-        Place::Cluster => ("Cluster", String::new()),
-        Place::Namespace(namespace) => ("", format!("  namespace: {namespace}\n")),
+fn head(kind: &str, account: Account, scope: RbacScope) -> String {
+    let (prefix, namespace) = match scope {
+        RbacScope::Cluster => ("Cluster", String::new()),
+        RbacScope::Namespace(namespace) => ("", format!("  namespace: {namespace}\n")),
     };
     format!(
         "---\napiVersion: {RBAC}/v1\nkind: {prefix}{kind}\nmetadata:\n  name: {}\n{namespace}  labels:\n    \
@@ -39,20 +40,21 @@ fn head(kind: &str, account: Account, place: Place) -> String {
     )
 }
 
-fn role(account: Account, place: Place, grants: &[&Grant]) -> String {
-    let mut text = head("Role", account, place);
+fn role(account: Account, scope: RbacScope, permissions: &[&Permission]) -> String {
+    let mut text = head("Role", account, scope);
     text.push_str("rules:\n");
-    let mut told = "";
-    let mut done: Vec<&Grant> = Vec::new();
-    for grant in grants {
-        if done.contains(grant) {
+    let mut last_comment = "";
+    let mut done: Vec<&Permission> = Vec::new();
+    for permission in permissions {
+        if done.contains(permission) {
             continue;
         }
-        let alike: Vec<&Grant> = grants.iter().copied().filter(|other| are_alike(grant, other)).collect();
+        let alike: Vec<&Permission> =
+            permissions.iter().copied().filter(|other| can_merge(permission, other)).collect();
         // One comment for rules that follow each other and have the same reason.
-        if told != grant.why {
-            text.push_str(&format_comment(grant.why));
-            told = grant.why;
+        if last_comment != permission.why {
+            text.push_str(&format_comment(permission.why));
+            last_comment = permission.why;
         }
         text.push_str(&rule(&alike));
         done.extend(alike);
@@ -65,27 +67,28 @@ fn format_comment(why: &str) -> String {
 }
 
 /// Whether two rights make one rule.
-fn are_alike(one: &Grant, other: &Grant) -> bool {
-    let same_kind = match (one.subject, other.subject) {
-        (Subject::Resource { group, names, .. }, Subject::Resource { group: other_group, names: other_names, .. }) => {
-            group == other_group && names == other_names
-        }
+fn can_merge(one: &Permission, other: &Permission) -> bool {
+    let same_kind = match (one.target, other.target) {
+        (
+            RuleTarget::Resource { group, names, .. },
+            RuleTarget::Resource { group: other_group, names: other_names, .. },
+        ) => group == other_group && names == other_names,
         (one, other) => one == other,
     };
     same_kind && one.verbs == other.verbs && one.why == other.why
 }
 
-fn rule(alike: &[&Grant]) -> String {
+fn rule(alike: &[&Permission]) -> String {
     let Some(first) = alike.first() else { return String::new() };
     let verbs = first.verbs.join(", ");
-    match first.subject {
-        Subject::Path(path) => format!("  - nonResourceURLs: [{path}]\n    verbs: [{verbs}]\n"),
-        Subject::Resource { group, names, .. } => {
+    match first.target {
+        RuleTarget::Path(path) => format!("  - nonResourceURLs: [{path}]\n    verbs: [{verbs}]\n"),
+        RuleTarget::Resource { group, names, .. } => {
             let resources: Vec<&str> = alike
                 .iter()
-                .filter_map(|grant| match grant.subject {
-                    Subject::Resource { resource, .. } => Some(resource),
-                    Subject::Path(_) => None,
+                .filter_map(|permission| match permission.target {
+                    RuleTarget::Resource { resource, .. } => Some(resource),
+                    RuleTarget::Path(_) => None,
                 })
                 .collect();
             let group = if group.is_empty() { "\"\"" } else { group };
@@ -99,16 +102,16 @@ fn rule(alike: &[&Grant]) -> String {
     }
 }
 
-fn binding(account: Account, place: Place) -> String {
-    let kind = match place {
-        Place::Cluster => "ClusterRole",
-        Place::Namespace(_) => "Role",
+fn binding(account: Account, scope: RbacScope) -> String {
+    let kind = match scope {
+        RbacScope::Cluster => "ClusterRole",
+        RbacScope::Namespace(_) => "Role",
     };
     let name = account.name();
     format!(
         "{}roleRef:\n  apiGroup: {RBAC}\n  kind: {kind}\n  name: {name}\nsubjects:\n  - kind: ServiceAccount\n    name: \
          {name}\n    namespace: {}\n",
-        head("RoleBinding", account, place),
+        head("RoleBinding", account, scope),
         super::OWN
     )
 }

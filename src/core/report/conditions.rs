@@ -9,14 +9,17 @@ use crate::api::{GateId, Outcome, Phase, Status, Strategy, Time};
 pub(crate) fn update(status: &mut MaintenanceStatus, now: Timestamp) {
     let phase: Phase = status.phase.get().unwrap_or(Phase::Held);
     let rows: [(&str, &str); 8] = [
-        ("Ready", truth(phase == Phase::Succeeded)),
-        ("Reconciling", truth(!phase.is_terminal() && phase != Phase::Held)),
-        ("Stalled", truth(matches!(phase, Phase::Held | Phase::Failed | Phase::Cancelled))),
+        ("Ready", condition_status(phase == Phase::Succeeded)),
+        ("Reconciling", condition_status(!phase.is_terminal() && phase != Phase::Held)),
+        ("Stalled", condition_status(matches!(phase, Phase::Held | Phase::Failed | Phase::Cancelled))),
         ("GatesPassed", gates_passed(phase, status)),
-        ("Drained", if status.strategy == Strategy::Drain { truth(past_drain(phase, status)) } else { "Unknown" }),
-        ("Rebooted", if status.reboots { truth(rebooted(status)) } else { "Unknown" }),
+        (
+            "Drained",
+            if status.strategy == Strategy::Drain { condition_status(past_drain(phase, status)) } else { "Unknown" },
+        ),
+        ("Rebooted", if status.reboots { condition_status(rebooted(status)) } else { "Unknown" }),
         ("KubeletReachable", reachable(phase, status)),
-        ("Settled", truth(phase == Phase::Succeeded)),
+        ("Settled", condition_status(phase == Phase::Succeeded)),
     ];
     let reason = if status.outcome.is_empty() { status.phase.to_string() } else { status.outcome.clone() };
     for (kind, value) in rows {
@@ -43,7 +46,7 @@ pub(crate) fn update(status: &mut MaintenanceStatus, now: Timestamp) {
     }
 }
 
-const fn truth(value: bool) -> &'static str {
+const fn condition_status(value: bool) -> &'static str {
     if value { "True" } else { "False" }
 }
 
@@ -68,7 +71,7 @@ fn gates_passed(phase: Phase, status: &MaintenanceStatus) -> &'static str {
     } else if before {
         "Unknown"
     } else {
-        truth(status.blocked_since.is_none())
+        condition_status(status.blocked_since.is_none())
     }
 }
 
@@ -116,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn conditions_say_no_more_than_is_known() {
+    fn conditions_reflect_only_known_state() {
         // Ready, Reconciling, Stalled, GatesPassed, Drained, Rebooted, KubeletReachable, Settled
         #[rustfmt::skip]
         let rows: Vec<(&str, MaintenanceStatus, &str)> = vec![
@@ -133,12 +136,12 @@ mod tests {
             ("proven", back("Succeeded", "Proven"), "T F F T ? T T T"),
             ("accepted unproven", MaintenanceStatus { accepted_by: "anna".into(), ..back("Succeeded", "AcceptedUnproven") }, "T F F T ? T ? T"),
         ];
-        for (row, mut status, wanted) in rows {
+        for (row, mut status, expected) in rows {
             update(&mut status, Timestamp::UNIX_EPOCH);
             let letter =
                 |one: &ConditionRecord| if one.status == "Unknown" { "?" } else { &one.status[..1] }.to_owned();
-            let seen: Vec<String> = status.conditions.iter().map(letter).collect();
-            assert_eq!(seen.join(" "), wanted, "{row}");
+            let actual: Vec<String> = status.conditions.iter().map(letter).collect();
+            assert_eq!(actual.join(" "), expected, "{row}");
         }
     }
 

@@ -36,7 +36,7 @@ pub enum Attempt {
     /// The receiver took it.
     Delivered,
     /// It may take it later.
-    Later {
+    Retry {
         /// Seconds that it asked to be left alone for.
         retry_after_seconds: Option<i64>,
         /// Why.
@@ -59,20 +59,20 @@ pub fn next(outbox: &[OutboxEntry], receiver: &str, now: Timestamp) -> Next {
             continue;
         }
         let Some(pending) = entry.pending.iter().find(|pending| pending.receiver == receiver) else {
-            match first_try(entry, now) {
-                FirstTry::Yes => return Next::Send(index),
-                FirstTry::TooOld => return Next::GiveUp(index),
-                FirstTry::Settled => continue,
+            match first_attempt(entry, now) {
+                FirstAttempt::Yes => return Next::Send(index),
+                FirstAttempt::TooOld => return Next::GiveUp(index),
+                FirstAttempt::Settled => continue,
             }
         };
         if pending.given_up {
             continue;
         }
-        let news =
+        let has_newer =
             || outbox.iter().skip(index + 1).any(|later| is_between(&later.created_at, &pending.last_attempt_at, now));
         // A time that cannot be read is no reason to be silent.
         return match pending.next_attempt_at.instant() {
-            Some(at) if at > now && !news() => Next::Wait(at),
+            Some(at) if at > now && !has_newer() => Next::Wait(at),
             _ => Next::Send(index),
         };
     }
@@ -85,18 +85,18 @@ pub fn is_settled(outbox: &[OutboxEntry], receivers: &[String], now: Timestamp) 
     receivers.iter().all(|receiver| next(outbox, receiver, now) == Next::Nothing)
 }
 
-enum FirstTry {
+enum FirstAttempt {
     Yes,
     TooOld,
     Settled,
 }
 
-fn first_try(entry: &OutboxEntry, now: Timestamp) -> FirstTry {
+fn first_attempt(entry: &OutboxEntry, now: Timestamp) -> FirstAttempt {
     let old = age_seconds(&entry.created_at, now) >= GIVE_UP_SECONDS;
     match (old, entry.delivered_to.is_empty(), entry.severity == "critical") {
-        (false, ..) | (true, true, true) => FirstTry::Yes,
-        (true, true, false) => FirstTry::TooOld,
-        (true, false, _) => FirstTry::Settled,
+        (false, ..) | (true, true, true) => FirstAttempt::Yes,
+        (true, true, false) => FirstAttempt::TooOld,
+        (true, false, _) => FirstAttempt::Settled,
     }
 }
 
@@ -137,7 +137,7 @@ pub fn mark(entry: &mut OutboxEntry, receiver: &str, attempt: &Attempt, now: Tim
             }
             return;
         }
-        Attempt::Later { retry_after_seconds, error } => {
+        Attempt::Retry { retry_after_seconds, error } => {
             if age_seconds(&pending.first_attempt_at, now) >= GIVE_UP_SECONDS {
                 pending.given_up = true;
                 format!("{receiver}: given up after 24 h: {error}")
@@ -170,11 +170,11 @@ pub fn merge(outbox: &mut [OutboxEntry], known: &[OutboxEntry]) {
                 entry.delivered_to.push(receiver.clone());
             }
         }
-        for theirs in &known.pending {
-            match entry.pending.iter_mut().find(|ours| ours.receiver == theirs.receiver) {
-                Some(ours) if ours.attempts < theirs.attempts || theirs.given_up => ours.clone_from(theirs),
+        for unsaved in &known.pending {
+            match entry.pending.iter_mut().find(|current| current.receiver == unsaved.receiver) {
+                Some(current) if current.attempts < unsaved.attempts || unsaved.given_up => current.clone_from(unsaved),
                 Some(_) => {}
-                None => entry.pending.push(theirs.clone()),
+                None => entry.pending.push(unsaved.clone()),
             }
         }
         entry.pending.retain(|pending| !entry.delivered_to.contains(&pending.receiver));
@@ -208,15 +208,15 @@ mod tests {
         }
     }
 
-    fn marked(mut entry: OutboxEntry, tries: &[(&str, Attempt, i64)]) -> OutboxEntry {
-        for (receiver, attempt, at) in tries {
+    fn marked(mut entry: OutboxEntry, results: &[(&str, Attempt, i64)]) -> OutboxEntry {
+        for (receiver, attempt, at) in results {
             mark(&mut entry, receiver, attempt, later(*at));
         }
         entry
     }
 
     fn failed() -> Attempt {
-        Attempt::Later { retry_after_seconds: None, error: "status 503".to_owned() }
+        Attempt::Retry { retry_after_seconds: None, error: "status 503".to_owned() }
     }
 
     fn refused() -> Attempt {
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn messages_go_out_in_order_and_are_tried_again() {
+    fn notifications_are_sent_in_order_and_retried() {
         use Attempt::Delivered;
         const DAY: i64 = 86_400;
         let critical = |created| OutboxEntry { severity: "critical".to_owned(), ..entry("1", created) };
@@ -245,7 +245,7 @@ mod tests {
                 "it asked for more",
                 vec![marked(
                     entry("1", -9),
-                    &[("team", Attempt::Later { retry_after_seconds: Some(90), error: "429".to_owned() }, 0)],
+                    &[("team", Attempt::Retry { retry_after_seconds: Some(90), error: "429".to_owned() }, 0)],
                 )],
                 Next::Wait(later(90)),
             ),
@@ -253,7 +253,7 @@ mod tests {
                 "it asked for a week",
                 vec![marked(
                     entry("1", -9),
-                    &[("team", Attempt::Later { retry_after_seconds: Some(7 * DAY), error: "429".to_owned() }, 0)],
+                    &[("team", Attempt::Retry { retry_after_seconds: Some(7 * DAY), error: "429".to_owned() }, 0)],
                 )],
                 Next::Wait(later(3_600)),
             ),
@@ -283,15 +283,15 @@ mod tests {
             ("queued by a clock ahead of ours", vec![entry("1", 500)], Next::Send(0)),
             ("a time that is none", vec![OutboxEntry { created_at: "soon".into(), ..entry("1", 0) }], Next::Send(0)),
         ];
-        for (name, outbox, wanted) in rows {
-            assert_eq!(next(&outbox, "team", now()), wanted, "{name}");
+        for (name, outbox, expected) in rows {
+            assert_eq!(next(&outbox, "team", now()), expected, "{name}");
             let settled = is_settled(&outbox, &["team".to_owned()], now());
-            assert_eq!(settled, wanted == Next::Nothing, "{name}");
+            assert_eq!(settled, expected == Next::Nothing, "{name}");
         }
     }
 
     #[test]
-    fn a_day_of_failures_ends_and_the_record_says_so() {
+    fn delivery_is_abandoned_after_a_day_of_failures() {
         let mut outbox = [entry("1", 0), OutboxEntry { severity: "critical".to_owned(), ..entry("2", 0) }];
         let (mut at, mut waits) = (now(), Vec::new());
         while next(&outbox, "team", at) != Next::Send(1) {
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_record_says() {
+    fn attempts_are_recorded() {
         let rows = [
             ("delivered", vec![("team", Attempt::Delivered, 0)], "", 1, 0),
             ("failed", vec![("team", failed(), 0)], "team: status 503", 1, 1),
@@ -334,8 +334,8 @@ mod tests {
             ),
             ("too old", vec![("team", Attempt::TooOld, 0)], "team: given up, not tried within 24 h", 0, 1),
         ];
-        for (name, tries, error, attempts, pending) in rows {
-            let found = marked(entry("1", 0), &tries);
+        for (name, results, error, attempts, pending) in rows {
+            let found = marked(entry("1", 0), &results);
             assert_eq!(
                 (found.last_error.as_str(), found.attempts, found.pending.len()),
                 (error, attempts, pending),
@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_known_is_added_to_what_was_read() {
+    fn merge_adds_unpersisted_results() {
         let read = marked(entry("1", 0), &[("team", failed(), 0)]);
         let twice = marked(read.clone(), &[("team", failed(), 6)]);
         let done = marked(read.clone(), &[("team", Attempt::Delivered, 6)]);

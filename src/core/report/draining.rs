@@ -2,12 +2,12 @@
 
 use crate::api::Phase;
 use crate::api::record::Maintenance;
-use crate::text::tame;
+use crate::text::sanitize;
 
 /// Waits for its turn behind an earlier wave, whose name follows: see [`crate::drain::Wait`].
 const BEHIND: &str = " waits for the pods before it (";
 /// Pods on their way, which hold nobody up as long as their time is not over.
-const ON_THEIR_WAY: [&str; 3] = [" is ending, due ", " is asked to go", " was asked to go"];
+const LEAVING: [&str; 3] = [" is ending, due ", " is asked to go", " was asked to go"];
 
 /// How far a drain is.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -17,7 +17,7 @@ pub(super) struct Progress {
     /// The wave whose turn it is, where a later one waits.
     wave: Option<String>,
     /// The first pod that is held up, why, and since when.
-    held: Option<String>,
+    blocked: Option<String>,
     /// How many more are.
     more: usize,
 }
@@ -31,14 +31,14 @@ impl Progress {
         let drain = record.status.as_ref()?.drain.as_ref().filter(|_| record.phase() == Phase::Draining)?;
         let behind = |line: &&String| line.contains(BEHIND);
         let wave = drain.waiting.iter().find(behind).and_then(|line| wave_of(line));
-        let held = |line: &&String| !behind(line) && !ON_THEIR_WAY.iter().any(|on| line.contains(on));
+        let held = |line: &&String| !behind(line) && !LEAVING.iter().any(|on| line.contains(on));
         let mut held = drain.waiting.iter().filter(held);
         Some(Self {
             // Pods that came later are among those that are left.
             gone: (drain.planned - drain.left).max(0),
             planned: drain.planned,
             wave,
-            held: held.next().map(|line| tame(line)),
+            blocked: held.next().map(|line| sanitize(line)),
             more: held.count(),
         })
     }
@@ -46,19 +46,19 @@ impl Progress {
     /// Another quarter of the pods is gone, another wave has its turn, or another pod or reason holds it up.
     pub(super) fn key(&self) -> Key {
         let quarter = if self.planned > 0 { self.gone.saturating_mul(4) / self.planned } else { 0 };
-        let lead = self.held.as_ref().map(|line| line.split(", since ").next().unwrap_or(line).to_owned());
+        let lead = self.blocked.as_ref().map(|line| line.split(", since ").next().unwrap_or(line).to_owned());
         (quarter, self.wave.clone(), lead)
     }
 
     /// `9 of 12 pods gone, wave ordinary`
     pub(super) fn count(&self) -> String {
-        let wave = self.wave.as_ref().map_or_else(String::new, |wave| format!(", wave {}", tame(wave)));
+        let wave = self.wave.as_ref().map_or_else(String::new, |wave| format!(", wave {}", sanitize(wave)));
         format!("{} of {} pods gone{wave}", self.gone, self.planned)
     }
 
     /// What holds it up; empty where nothing does.
-    pub(super) fn held(&self) -> String {
-        let Some(held) = &self.held else { return String::new() };
+    pub(super) fn blockers(&self) -> String {
+        let Some(held) = &self.blocked else { return String::new() };
         let more = if self.more > 0 { format!("; and {} more", self.more) } else { String::new() };
         format!("{held}{more}")
     }
@@ -75,7 +75,7 @@ fn wave_of(line: &str) -> Option<String> {
 mod tests {
     use super::*;
     use crate::api::record::DrainRecord;
-    use crate::drain::{Wait, Wave, WaveKind};
+    use crate::drain::{WaitReason, Wave, WaveKind};
     use crate::report::testing::{at, record};
 
     fn progress(planned: i64, left: i64, waiting: &[&str]) -> Progress {
@@ -87,28 +87,28 @@ mod tests {
 
     /// The record has sentences, and these are read in them.
     #[test]
-    fn its_words_are_those_of_the_drain() {
+    fn markers_match_the_drain_messages() {
         let (due, wave) = (at("01:00:50"), Wave { order: 0, kind: WaveKind::Ordinary, own: false });
         let rows = [
-            (Wait::Ending { due, finalizers: Vec::new() }, true, None),
-            (Wait::Asked, true, None),
-            (Wait::OnItsWay, true, None),
-            (Wait::Accepted, true, None),
-            (Wait::Stuck { due, finalizers: Vec::new(), kubelet_silent: false }, false, None),
-            (Wait::Completion, false, None),
-            (Wait::Turn, false, None),
-            (Wait::Wave { first: wave }, false, Some("ordinary")),
+            (WaitReason::Terminating { due, finalizers: Vec::new() }, true, None),
+            (WaitReason::Evicting, true, None),
+            (WaitReason::InFlight, true, None),
+            (WaitReason::Accepted, true, None),
+            (WaitReason::Stuck { due, finalizers: Vec::new(), kubelet_unresponsive: false }, false, None),
+            (WaitReason::Completion, false, None),
+            (WaitReason::Queued, false, None),
+            (WaitReason::Wave { first: wave }, false, Some("ordinary")),
         ];
         for (wait, on_its_way, behind) in rows {
-            let line = format!("shop/web-1 {}, since 2026-11-30T01:00:00Z", wait.lead());
+            let line = format!("shop/web-1 {}, since 2026-11-30T01:00:00Z", wait.summary());
             let found = progress(2, 1, &[&line]);
             assert_eq!(found.wave.as_deref(), behind, "{line}");
-            assert_eq!(found.held.is_none(), on_its_way || behind.is_some(), "{line}");
+            assert_eq!(found.blocked.is_none(), on_its_way || behind.is_some(), "{line}");
         }
     }
 
     #[test]
-    fn it_says_who_is_gone_whose_turn_it_is_and_what_holds_it_up() {
+    fn reports_count_wave_and_blocked_pod() {
         let blocked =
             "shop/db-0 is blocked by budget shop/db, since 2026-11-30T01:00:20Z: which needs 2 healthy pods and has 2";
         let ending = "shop/web-1 is ending, due 2026-11-30T01:00:50Z";
@@ -126,14 +126,14 @@ mod tests {
             ("done", progress(2, 0, &[]), "2 of 2 pods gone", ""),
         ];
         for (row, progress, count, held) in rows {
-            assert_eq!((progress.count().as_str(), progress.held().as_str()), (count, held), "{row}");
+            assert_eq!((progress.count().as_str(), progress.blockers().as_str()), (count, held), "{row}");
         }
         let two = progress(3, 2, &[blocked, stuck]);
-        assert!(two.held().ends_with("and has 2; and 1 more"), "{}", two.held());
+        assert!(two.blockers().ends_with("and has 2; and 1 more"), "{}", two.blockers());
     }
 
     #[test]
-    fn only_what_a_person_would_tell_is_news() {
+    fn key_ignores_minor_changes() {
         let blocked = |since: &str, has: &str| {
             format!("shop/db-0 is blocked by budget shop/db, since 2026-11-30T{since}Z: which needs 2 and has {has}")
         };

@@ -10,15 +10,15 @@
 
 use jiff::Timestamp;
 
-use super::why;
+use super::findings;
 use crate::api::record::{FindingRecord, Maintenance, MaintenanceReport, MaintenanceStatus};
 use crate::api::{Phase, Reason, ReportKind, Status, Time, Verdict, names};
 use crate::monitor::verdict_of;
-use crate::state::Unreadable;
+use crate::state::UnreadableKey;
 use crate::text::hash;
 
 /// A gate that still holds a run up is told again after this long, in seconds.
-pub const AGAIN_SECONDS: i64 = 600;
+pub const REPEAT_SECONDS: i64 = 600;
 /// `note` of an Event: at most this many bytes (NoteLengthLimit of Kubernetes).
 pub const MAX_NOTE: usize = 1024;
 /// What is kept of an object's name in the name of an Event: with a hash it stays below the 253 of any name.
@@ -117,7 +117,7 @@ impl EventNote {
 }
 
 /// What is told, before it is known about whom.
-struct Told {
+struct EventContent {
     reason: String,
     action: &'static str,
     warning: bool,
@@ -132,58 +132,63 @@ struct Told {
 #[must_use]
 pub fn changes(record: &Maintenance, old: Option<&MaintenanceStatus>, new: &MaintenanceStatus) -> Vec<EventNote> {
     let old_phase = old.map_or("", |status| status.phase.as_str());
-    let mut told = Vec::new();
+    let mut content = Vec::new();
     if old_phase != new.phase.as_str() {
-        told.extend(entered(record, new));
+        content.extend(entered(record, new));
     }
     let (was, is) = (old.and_then(halted), halted(new));
     match (was, is) {
-        (None, Some((since, note))) => told.push(halt(EventReason::Halted, since, note, new)),
+        (None, Some((since, note))) => content.push(halt(EventReason::Halted, since, note, new)),
         (Some((since, _)), None) if phase_of_status(new).is_some_and(Phase::is_in_flight) => {
-            told.push(halt(EventReason::Unhalted, since, "it goes on after a halt".to_owned(), new));
+            content.push(halt(EventReason::Unhalted, since, "it goes on after a halt".to_owned(), new));
         }
         _ => {}
     }
-    both(record, new, told)
+    for_run_and_node(record, new, content)
 }
 
 /// What holds a run up now, before commit: each gate that does, under its own reason.
 #[must_use]
-pub fn standing(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp) -> Vec<EventNote> {
+pub fn blocking(record: &Maintenance, status: &MaintenanceStatus, now: Timestamp) -> Vec<EventNote> {
     let before_commit = matches!(record.phase(), Phase::Pending | Phase::Cordoning | Phase::Draining | Phase::Acting);
     let Some(since) = status.blocked_since.as_ref().and_then(Time::instant).filter(|_| before_commit) else {
         return Vec::new();
     };
-    let count = 1 + now.duration_since(since).as_secs().max(0) / AGAIN_SECONDS;
-    let stops = |finding: &&FindingRecord| {
+    let count = 1 + now.duration_since(since).as_secs().max(0) / REPEAT_SECONDS;
+    let blocks = |finding: &&FindingRecord| {
         [Status::Block, Status::Unknown].iter().any(|status| finding.status == status.as_str())
     };
-    let told = status.findings.iter().filter(stops).map(|finding| Told {
+    let content = status.findings.iter().filter(blocks).map(|finding| EventContent {
         reason: finding.reason.clone(),
         action: if finding.status == Status::Block.as_str() { "GateBlocks" } else { "GateIsUnknown" },
         warning: true,
-        note: format!("{} holds up the maintenance of {}: {}", finding.gate, record.spec.node_name, why_not(finding)),
+        note: format!(
+            "{} holds up the maintenance of {}: {}",
+            finding.gate,
+            record.spec.node_name,
+            describe_finding(finding)
+        ),
         key: format!("{} {} {}", finding.gate, status.phase, Time::from(since)),
         at: since,
         count,
     });
-    both(record, status, told.collect())
+    for_run_and_node(record, status, content.collect())
 }
 
 /// A finding in one line. The evidence comes last, since a long note is cut.
-fn why_not(finding: &FindingRecord) -> String {
+fn describe_finding(finding: &FindingRecord) -> String {
     let since = finding.since.as_ref().map_or_else(String::new, |since| format!(", since {since}"));
     let mut parts = vec![format!("{}{since}", finding.message)];
-    if let Some(kept) = why::kept(finding) {
-        parts.extend(why::way_out(&kept));
-        parts.extend(why::seen(&kept.evidence, kept.evidence_left_out, 1));
+    if let Some(report) = findings::from_record(finding) {
+        parts.extend(findings::remedy_lines(&report));
+        parts.extend(findings::evidence_lines(&report.evidence, report.evidence_left_out, 1));
     }
     parts.join(" | ")
 }
 
 /// A key of what the leader remembers cannot be read.
 #[must_use]
-pub fn unreadable(problem: &Unreadable, namespace: &str, uid: &str, at: Timestamp) -> EventNote {
+pub fn unreadable(problem: &UnreadableKey, namespace: &str, uid: &str, at: Timestamp) -> EventNote {
     let regarding = Subject {
         api_version: "v1",
         kind: "ConfigMap",
@@ -196,7 +201,7 @@ pub fn unreadable(problem: &Unreadable, namespace: &str, uid: &str, at: Timestam
     } else {
         "it stays as it is"
     };
-    let told = Told {
+    let content = EventContent {
         reason: EventReason::StateUnreadable.as_str().to_owned(),
         action: "ReadState",
         warning: true,
@@ -205,7 +210,7 @@ pub fn unreadable(problem: &Unreadable, namespace: &str, uid: &str, at: Timestam
         at,
         count: 1,
     };
-    note(&told, regarding, None)
+    note(&content, regarding, None)
 }
 
 /// The Event of a post-check or a sweep that is new, or has another verdict than `before`.
@@ -231,8 +236,8 @@ pub fn of_report(before: &MaintenanceReport, report: &MaintenanceReport, at: Tim
         uid: report.metadata.uid.clone()?,
     };
     let (reason, key) = (reason.to_string(), status.check.as_ref()?.round.to_string());
-    let told = Told { reason, action: "Check", warning, note: status.message.clone(), key, at, count: 1 };
-    Some(note(&told, regarding, None))
+    let content = EventContent { reason, action: "Check", warning, note: status.message.clone(), key, at, count: 1 };
+    Some(note(&content, regarding, None))
 }
 
 fn phase_of_status(status: &MaintenanceStatus) -> Option<Phase> {
@@ -240,7 +245,7 @@ fn phase_of_status(status: &MaintenanceStatus) -> Option<Phase> {
 }
 
 /// The Event of a phase that began.
-fn entered(record: &Maintenance, status: &MaintenanceStatus) -> Option<Told> {
+fn entered(record: &Maintenance, status: &MaintenanceStatus) -> Option<EventContent> {
     let phase = phase_of_status(status)?;
     let (reason, warning) = match phase {
         Phase::Pending => (EventReason::Wished, false),
@@ -259,12 +264,12 @@ fn entered(record: &Maintenance, status: &MaintenanceStatus) -> Option<Told> {
     };
     let spec = &record.spec;
     let why = match phase {
-        Phase::Pending => format!("{} by action {}, asked by {}", spec.scope, spec.action, asker(record)),
+        Phase::Pending => format!("{} by action {}, asked by {}", spec.scope, spec.action, requester(record)),
         _ if status.outcome.is_empty() => status.message.clone(),
         _ => format!("{}: {}", status.outcome, status.message),
     };
     let at = status.step_started_at.as_ref().and_then(Time::instant)?;
-    Some(Told {
+    Some(EventContent {
         reason: reason.as_str().to_owned(),
         action: phase.as_str(),
         warning,
@@ -275,7 +280,7 @@ fn entered(record: &Maintenance, status: &MaintenanceStatus) -> Option<Told> {
     })
 }
 
-fn asker(record: &Maintenance) -> &str {
+fn requester(record: &Maintenance) -> &str {
     if record.spec.requested_by.is_empty() { record.spec.trigger.as_str() } else { &record.spec.requested_by }
 }
 
@@ -291,9 +296,9 @@ fn halted(status: &MaintenanceStatus) -> Option<(Timestamp, String)> {
     Some((since, finding.message.clone()))
 }
 
-fn halt(reason: EventReason, since: Timestamp, note: String, status: &MaintenanceStatus) -> Told {
+fn halt(reason: EventReason, since: Timestamp, note: String, status: &MaintenanceStatus) -> EventContent {
     let action = phase_of_status(status).map_or("Halt", Phase::as_str);
-    Told {
+    EventContent {
         reason: reason.as_str().to_owned(),
         action,
         warning: reason == EventReason::Halted,
@@ -304,7 +309,7 @@ fn halt(reason: EventReason, since: Timestamp, note: String, status: &Maintenanc
     }
 }
 
-fn both(record: &Maintenance, status: &MaintenanceStatus, told: Vec<Told>) -> Vec<EventNote> {
+fn for_run_and_node(record: &Maintenance, status: &MaintenanceStatus, content: Vec<EventContent>) -> Vec<EventNote> {
     let uid = status.node.as_ref().map(|node| node.uid.clone()).filter(|uid| !uid.is_empty());
     let node = Subject {
         api_version: "v1",
@@ -320,34 +325,35 @@ fn both(record: &Maintenance, status: &MaintenanceStatus, told: Vec<Told>) -> Ve
         namespace: String::new(),
         uid: record.metadata.uid.clone().unwrap_or_default(),
     };
-    told.iter()
-        .flat_map(|told| {
-            let about_run = note(told, run.clone(), Some(node.clone()));
-            [about_run, note(told, node.clone(), Some(run.clone()))]
+    content
+        .iter()
+        .flat_map(|content| {
+            let about_run = note(content, run.clone(), Some(node.clone()));
+            [about_run, note(content, node.clone(), Some(run.clone()))]
         })
         .collect()
 }
 
-fn note(told: &Told, regarding: Subject, related: Option<Subject>) -> EventNote {
+fn note(content: &EventContent, regarding: Subject, related: Option<Subject>) -> EventNote {
     let other = related.as_ref().map_or("", |other| other.uid.as_str());
     // The uid of the run tells two runs of one node apart, whichever side it is on.
-    let text = [regarding.kind, &regarding.uid, other, &told.reason, &told.key].join("\n");
+    let text = [regarding.kind, &regarding.uid, other, &content.reason, &content.key].join("\n");
     let stem: String = regarding.name.chars().take(MAX_STEM).collect();
     EventNote {
         name: format!("{}.{:016x}", stem.trim_end_matches(['.', '-']), hash(&text)),
         regarding,
         related,
-        reason: told.reason.clone(),
-        action: told.action,
-        warning: told.warning,
-        note: cut(&told.note),
-        at: told.at,
-        count: told.count,
+        reason: content.reason.clone(),
+        action: content.action,
+        warning: content.warning,
+        note: truncate(&content.note),
+        at: content.at,
+        count: content.count,
     }
 }
 
 /// The beginning of a text that fits into a note.
-fn cut(text: &str) -> String {
+fn truncate(text: &str) -> String {
     if text.len() <= MAX_NOTE {
         return text.to_owned();
     }

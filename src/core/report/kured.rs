@@ -5,7 +5,7 @@ use jiff::{SignedDuration, Timestamp};
 use super::length;
 use crate::api::record::{KuredRecord, Maintenance, MaintenanceStatus};
 use crate::api::{Action, Phase, Status};
-use crate::text::tame;
+use crate::text::sanitize;
 
 /// What a run waits for from kured.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -20,43 +20,43 @@ pub struct Wait {
 
 impl Wait {
     /// The sentence with the time that is left.
-    pub fn shown(&self, now: Timestamp) -> String {
+    pub fn describe(&self, now: Timestamp) -> String {
         let left = self.until.map(|until| until.duration_since(now).as_secs());
         let left = match left {
             Some(left) if left >= 0 => format!(" ({} at most)", length(left)),
             Some(late) => format!(" ({} overdue)", length(-late)),
             None => String::new(),
         };
-        tame(&format!("{}{left}", self.text))
+        sanitize(&format!("{}{left}", self.text))
     }
 }
 
 /// Whether kured performs the reboot.
-pub fn is_kureds(record: &Maintenance) -> bool {
+pub fn uses_kured(record: &Maintenance) -> bool {
     record.spec.action == Action::Kured
 }
 
 /// The status and its kured section, if both exist.
-pub fn known(record: &Maintenance) -> Option<(&MaintenanceStatus, &KuredRecord)> {
+pub fn kured_status(record: &Maintenance) -> Option<(&MaintenanceStatus, &KuredRecord)> {
     let status = record.status.as_ref()?;
     Some((status, status.kured.as_ref()?))
 }
 
 /// What it waits for from kured now, if it is kured that it waits for.
 pub fn waits_for(record: &Maintenance) -> Option<Wait> {
-    let (status, kured) = known(record)?;
+    let (status, kured) = kured_status(record)?;
     let phase = record.phase();
     let period = SignedDuration::from_secs(kured.period_seconds);
     let within = |from: Option<Timestamp>| {
         from.filter(|_| kured.period_seconds > 0).and_then(|from| from.checked_add(period).ok())
     };
     let wait = |key, text: String, until| Some(Wait { key, text, until });
-    let stopped = status
+    let blocked = status
         .findings
         .iter()
         .any(|finding| finding.status == Status::Block.as_str() || finding.status == Status::Unknown.as_str());
     match phase {
-        Phase::Acting if is_kureds(record) => {
+        Phase::Acting if uses_kured(record) => {
             if kured.closing.is_some() {
                 return wait("closing", status.message.clone(), None);
             }
@@ -64,7 +64,7 @@ pub fn waits_for(record: &Maintenance) -> Option<Wait> {
                 let text = "granted, kured acts at its next look".to_owned();
                 return wait("granted", text, within(intent.at.instant()));
             }
-            if stopped {
+            if blocked {
                 return None;
             }
             let put_on = kured.sentinel.as_ref().and_then(|sentinel| sentinel.asked_at.instant());

@@ -16,12 +16,12 @@ use crate::api::record::{
 };
 use crate::api::{GateId, MessageKind, Phase, Reason, Time, Trigger};
 use crate::config::Mode;
-use crate::text::{count, list, tame};
+use crate::text::{count, list, sanitize};
 
 /// Runs and waiting nodes that a report names.
 const MAX_LISTED: usize = 50;
 /// The same in a message: who reads it on a phone wants the worst first and a count.
-const MAX_TOLD: usize = 8;
+const MAX_NOTIFIED: usize = 8;
 
 crate::api::names! {
     /// A window in one word.
@@ -56,12 +56,12 @@ pub struct WindowInput<'a> {
 
 /// Whether a report can be made: nothing that began in the window is still at work. What is held may be so for days.
 #[must_use]
-pub fn is_ripe(input: &WindowInput<'_>) -> bool {
-    let at_work = |record: &&Maintenance| {
+pub fn is_ready_to_report(input: &WindowInput<'_>) -> bool {
+    let in_progress = |record: &&Maintenance| {
         let phase = record.phase();
-        phase.is_in_flight() && phase != Phase::Held && began_in(input.span, record).is_some()
+        phase.is_in_flight() && phase != Phase::Held && started_in(input.span, record).is_some()
     };
-    !input.records.iter().any(|record| at_work(&record))
+    !input.records.iter().any(|record| in_progress(&record))
 }
 
 /// The report, with its message queued in the same write.
@@ -71,7 +71,7 @@ pub fn window_report(input: &WindowInput<'_>, report: &MaintenanceReport) -> Mai
     let skipped = skipped(input);
     let verdict = verdict(input, &runs, &skipped);
     let message = line(input, verdict, &runs, &skipped);
-    let text = told(input, &message, &runs, &skipped);
+    let text = notification_text(input, &message, &runs, &skipped);
     let uid = report.metadata.uid.as_deref().unwrap_or_default();
     let severity = if verdict == WindowVerdict::Attention { "warning" } else { "info" };
     let entry = OutboxEntry {
@@ -101,13 +101,13 @@ fn status_of(record: &Maintenance) -> MaintenanceStatus {
 }
 
 /// When the node was cordoned, if that was in the window.
-fn began_in(span: &WindowSpan, record: &Maintenance) -> Option<Timestamp> {
-    let began = began(record)?;
+fn started_in(span: &WindowSpan, record: &Maintenance) -> Option<Timestamp> {
+    let started = started_at(record)?;
     let (from, to) = (span.starts_at.instant()?, span.ends_at.instant()?);
-    (from <= began && began < to).then_some(began)
+    (from <= started && started < to).then_some(started)
 }
 
-fn began(record: &Maintenance) -> Option<Timestamp> {
+fn started_at(record: &Maintenance) -> Option<Timestamp> {
     let timeline = &record.status.as_ref()?.timeline;
     let entry = timeline.iter().find(|entry| entry.phase == Phase::Cordoning)?;
     entry.at.instant()
@@ -117,8 +117,8 @@ fn runs(input: &WindowInput<'_>) -> Vec<ReportedRun> {
     let mut found: Vec<(Option<Timestamp>, ReportedRun)> = input
         .records
         .iter()
-        .filter(|record| record.phase() == Phase::Held || began_in(input.span, record).is_some())
-        .map(|record| (began(record), run(input, record)))
+        .filter(|record| record.phase() == Phase::Held || started_in(input.span, record).is_some())
+        .map(|record| (started_at(record), run(input, record)))
         .collect();
     found.sort_by(|a, b| (a.0, &a.1.record).cmp(&(b.0, &b.1.record)));
     found.into_iter().map(|(_, run)| run).collect()
@@ -136,7 +136,7 @@ fn run(input: &WindowInput<'_>, record: &Maintenance) -> ReportedRun {
         phase: phase.into(),
         outcome: status.outcome,
         message: status.message,
-        seconds: began(record).map_or(0, |began| until.duration_since(began).as_secs().max(0)),
+        seconds: started_at(record).map_or(0, |started| until.duration_since(started).as_secs().max(0)),
         dns: status.dns,
     }
 }
@@ -149,25 +149,25 @@ fn skipped(input: &WindowInput<'_>) -> Vec<SkippedNode> {
         .iter()
         .filter(|record| record.phase() == Phase::Pending && record.spec.trigger == Trigger::Unattended)
         // Who asked after the window had closed could not have been served in it.
-        .filter(|record| asked_at(record).is_none_or(|at| at < ends))
+        .filter(|record| requested_at(record).is_none_or(|at| at < ends))
         .map(|record| skip(input, record))
         .collect();
     found.sort_by(|a, b| (&a.asked_at, &a.record).cmp(&(&b.asked_at, &b.record)));
     found
 }
 
-fn asked_at(record: &Maintenance) -> Option<Timestamp> {
+fn requested_at(record: &Maintenance) -> Option<Timestamp> {
     record.metadata.creation_timestamp.as_ref().map(|time| time.0)
 }
 
 /// Why gate `window` let nobody else start in this opening; none if no run of it went wrong. Once the window is closed,
 /// the findings of a wish say no more than that.
 fn stopped_by(input: &WindowInput<'_>) -> Option<String> {
-    let of_opening = |record: &&Maintenance| {
+    let in_occurrence = |record: &&Maintenance| {
         let window = record.status.as_ref().and_then(|status| status.window.as_ref());
         window.is_some_and(|window| window.opening == input.span.opening)
     };
-    input.records.iter().filter(of_opening).find_map(|record| {
+    input.records.iter().filter(in_occurrence).find_map(|record| {
         let status = record.status.as_ref()?;
         let was_held = status.timeline.iter().any(|entry| entry.phase == Phase::Held);
         let what = match record.phase() {
@@ -185,8 +185,8 @@ fn skip(input: &WindowInput<'_>, record: &Maintenance) -> SkippedNode {
     // The mode and the closed window stop everybody; what else stops this node is what a person can do something about.
     let is_mode = |finding: &FindingRecord| finding.reason == Reason::ObserveMode.as_str();
     let general = |finding: &&FindingRecord| is_mode(finding) || finding.gate == GateId::Window.as_str();
-    let own = status.findings.iter().filter(|one| one.stops()).find(|finding| !general(finding));
-    let shown = own.or_else(|| status.findings.iter().find(|one| one.stops()));
+    let own = status.findings.iter().filter(|one| one.blocks()).find(|finding| !general(finding));
+    let shown = own.or_else(|| status.findings.iter().find(|one| one.blocks()));
     let observed = status.findings.iter().any(is_mode);
     let closed = shown.is_some_and(|finding| finding.reason == Reason::OutsideWindow.as_str());
     let (reason, message) = match (shown, stopped_by(input).filter(|_| closed)) {
@@ -198,7 +198,7 @@ fn skip(input: &WindowInput<'_>, record: &Maintenance) -> SkippedNode {
     SkippedNode {
         record: record.metadata.name.clone().unwrap_or_default(),
         node: record.spec.node_name.clone(),
-        asked_at: asked_at(record).map(Time::from).unwrap_or_default(),
+        asked_at: requested_at(record).map(Time::from).unwrap_or_default(),
         gate: shown.map(|finding| finding.gate.clone()).unwrap_or_default(),
         reason,
         message,
@@ -207,17 +207,17 @@ fn skip(input: &WindowInput<'_>, record: &Maintenance) -> SkippedNode {
     }
 }
 
-fn has_phase(runs: &[ReportedRun], wanted: Phase) -> impl Iterator<Item = &ReportedRun> {
-    runs.iter().filter(move |run| run.phase == wanted)
+fn has_phase(runs: &[ReportedRun], phase: Phase) -> impl Iterator<Item = &ReportedRun> {
+    runs.iter().filter(move |run| run.phase == phase)
 }
 
 fn verdict(input: &WindowInput<'_>, runs: &[ReportedRun], skipped: &[SkippedNode]) -> WindowVerdict {
-    let at_work = runs.iter().any(|run| run.phase.get().is_ok_and(Phase::is_in_flight));
+    let in_progress = runs.iter().any(|run| run.phase.get().is_ok_and(Phase::is_in_flight));
     if has_phase(runs, Phase::Held).chain(has_phase(runs, Phase::Failed)).next().is_some() {
         WindowVerdict::Attention
     } else if input.mode == Mode::Observe.as_str() {
         WindowVerdict::Observed
-    } else if !skipped.is_empty() || at_work {
+    } else if !skipped.is_empty() || in_progress {
         WindowVerdict::Waiting
     } else if runs.is_empty() {
         WindowVerdict::Quiet
@@ -227,7 +227,7 @@ fn verdict(input: &WindowInput<'_>, runs: &[ReportedRun], skipped: &[SkippedNode
 }
 
 fn nodes<'a>(names: impl Iterator<Item = &'a str>) -> String {
-    list(names, MAX_TOLD)
+    list(names, MAX_NOTIFIED)
 }
 
 /// The verdict line.
@@ -239,20 +239,20 @@ fn line(input: &WindowInput<'_>, verdict: WindowVerdict, runs: &[ReportedRun], s
         (Phase::Succeeded, "maintained and proven"),
         (Phase::Cancelled, "called off"),
     ];
-    for (phase, words) in by_phase {
+    for (phase, label) in by_phase {
         let of: Vec<&ReportedRun> = has_phase(runs, phase).collect();
         if !of.is_empty() {
             parts.push(format!(
-                "{} {words} ({})",
+                "{} {label} ({})",
                 count(of.len(), "node"),
                 nodes(of.iter().map(|run| run.node.as_str()))
             ));
         }
     }
-    let at_work: Vec<&ReportedRun> =
+    let in_progress: Vec<&ReportedRun> =
         runs.iter().filter(|run| run.phase != Phase::Held && run.phase.get().is_ok_and(Phase::is_in_flight)).collect();
-    if !at_work.is_empty() {
-        parts.push(format!("still at work on {}", nodes(at_work.iter().map(|run| run.node.as_str()))));
+    if !in_progress.is_empty() {
+        parts.push(format!("still at work on {}", nodes(in_progress.iter().map(|run| run.node.as_str()))));
     }
     let (would, rest): (Vec<&SkippedNode>, Vec<&SkippedNode>) =
         skipped.iter().partition(|skipped| skipped.would_have_started);
@@ -276,11 +276,11 @@ fn line(input: &WindowInput<'_>, verdict: WindowVerdict, runs: &[ReportedRun], s
         }
         _ => String::new(),
     };
-    tame(&format!("{}: {mode}{}", input.span.opening, parts.join("; ")))
+    sanitize(&format!("{}: {mode}{}", input.span.opening, parts.join("; ")))
 }
 
 /// The message: the verdict line, then one line for each run and each node that waits, worst first.
-fn told(input: &WindowInput<'_>, message: &str, runs: &[ReportedRun], skipped: &[SkippedNode]) -> String {
+fn notification_text(input: &WindowInput<'_>, message: &str, runs: &[ReportedRun], skipped: &[SkippedNode]) -> String {
     let mut lines = Vec::new();
     let rank = |run: &&ReportedRun| match run.phase.get() {
         Ok(Phase::Held) => 0,
@@ -293,7 +293,7 @@ fn told(input: &WindowInput<'_>, message: &str, runs: &[ReportedRun], skipped: &
     for run in worst {
         let help = if run.phase == Phase::Succeeded { String::new() } else { format!(" (maint show {})", run.record) };
         let took = length(run.seconds);
-        let outage = run.dns.as_ref().map(|dns| dns.outage_beside(&run.message)).unwrap_or_default();
+        let outage = run.dns.as_ref().map(|dns| dns.outage_suffix(&run.message)).unwrap_or_default();
         lines.push(format!("{} {} {} in {took}: {}{outage}{help}", run.node, run.phase, run.outcome, run.message));
     }
     for skipped in skipped {
@@ -305,19 +305,19 @@ fn told(input: &WindowInput<'_>, message: &str, runs: &[ReportedRun], skipped: &
         lines.push(format!("{} waits{since}: {reason}{}", skipped.node, skipped.message));
     }
     let mut text = message.to_owned();
-    let more = lines.len().saturating_sub(MAX_TOLD);
-    for line in lines.iter().take(MAX_TOLD) {
-        let _ = write!(text, "\n- {}", tame(line));
+    let more = lines.len().saturating_sub(MAX_NOTIFIED);
+    for line in lines.iter().take(MAX_NOTIFIED) {
+        let _ = write!(text, "\n- {}", sanitize(line));
     }
     if more > 0 {
-        let _ = write!(text, "\n- and {more} more: maint report {}", name_of(input.span));
+        let _ = write!(text, "\n- and {more} more: maint report {}", window_report_name(input.span));
     }
     text
 }
 
 /// Name of the report of an opening: the same whoever makes it, so that there is one.
 #[must_use]
-pub fn name_of(span: &WindowSpan) -> String {
+pub fn window_report_name(span: &WindowSpan) -> String {
     format!("window-{}", span.opening)
 }
 

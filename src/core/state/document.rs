@@ -16,7 +16,7 @@ pub fn parse_api_servers(text: &str) -> Result<BTreeMap<String, String>, String>
 /// A full sweep of the matrix in which every cell was green.
 #[derive(Debug, Clone, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(rename_all = "camelCase")]
-pub struct GreenMatrix {
+pub struct HealthyMatrix {
     /// When it was swept.
     pub at: Timestamp,
     /// API servers.
@@ -27,7 +27,7 @@ pub struct GreenMatrix {
     pub line: String,
 }
 
-impl GreenMatrix {
+impl HealthyMatrix {
     /// Reads it.
     ///
     /// # Errors
@@ -37,7 +37,7 @@ impl GreenMatrix {
     }
 
     /// The same but for the time.
-    pub(super) fn is_like(&self, other: &Self) -> bool {
+    pub(super) fn has_same_result(&self, other: &Self) -> bool {
         (self.servers, self.nodes, &self.line) == (other.servers, other.nodes, &other.line)
     }
 }
@@ -67,6 +67,6 @@ impl SinceEntry {
 }
 
 /// The text of a document. What is kept here are maps of strings and flat structs, which always have one.
-pub(super) fn text(document: &impl Serialize) -> String {
+pub(super) fn to_json(document: &impl Serialize) -> String {
     serde_json::to_string(document).unwrap_or_default()
 }

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
 
-use super::{Look, SinceEntry};
+use super::{ObservedState, SinceEntry};
 use crate::api::{Finding, Reason, names};
 use crate::config::Settings;
 use crate::facts::{Facts, Maintenance};
@@ -13,7 +13,7 @@ use crate::facts::{Facts, Maintenance};
 const MAX_ENTRIES: usize = 100;
 
 /// Reasons that speak of the node that was asked about, or of nothing.
-const ABOUT_THE_TARGET: &[Reason] = &[
+const TARGET_SPECIFIC_REASONS: &[Reason] = &[
     Reason::Passed,
     Reason::NotInstalled,
     Reason::NotAsked,
@@ -63,23 +63,23 @@ const ABOUT_THE_TARGET: &[Reason] = &[
 ];
 
 /// Whether a finding is about the cluster: whichever node is asked about, it is the same.
-pub(super) fn is_about_the_cluster(finding: &Finding) -> bool {
-    finding.gate != crate::api::GateId::Target && !ABOUT_THE_TARGET.contains(&finding.reason)
+pub(super) fn is_cluster_wide(finding: &Finding) -> bool {
+    finding.gate != crate::api::GateId::Target && !TARGET_SPECIFIC_REASONS.contains(&finding.reason)
 }
 
 /// The entries after a look. A gate that was asked has the entries that it gave now; one that could not judge keeps its
 /// old ones too, since what cannot be read is not over.
-pub(super) fn next(old: Vec<SinceEntry>, look: &Look, now: Timestamp) -> Vec<SinceEntry> {
+pub(super) fn next(old: Vec<SinceEntry>, observed: &ObservedState, now: Timestamp) -> Vec<SinceEntry> {
     let mut found: BTreeMap<(String, String, String), Timestamp> = BTreeMap::new();
     let key = |entry: &SinceEntry| (entry.gate.clone(), entry.reason.clone(), entry.object.clone());
     let known: BTreeMap<_, _> = old.iter().map(|entry| (key(entry), entry.since)).collect();
     for entry in &old {
-        let asked = look.gates.iter().find(|(gate, _)| gate.as_str() == entry.gate);
-        if asked.is_none_or(|(_, gate)| !gate.judged) {
+        let observed_gate = observed.gates.iter().find(|(gate, _)| gate.as_str() == entry.gate);
+        if observed_gate.is_none_or(|(_, gate)| !gate.evaluated) {
             found.insert(key(entry), entry.since);
         }
     }
-    for (gate, seen) in &look.gates {
+    for (gate, seen) in &observed.gates {
         for ((reason, object), first) in &seen.open {
             let key = (gate.as_str().to_owned(), reason.as_str().to_owned(), object.clone());
             // A time that is still to come was written by a clock that ran ahead.
@@ -99,9 +99,9 @@ pub(super) fn next(old: Vec<SinceEntry>, look: &Look, now: Timestamp) -> Vec<Sin
 
 /// The remembered times, ready to be put into findings.
 #[derive(Debug, Clone, Default)]
-pub struct Since(BTreeMap<(String, String, String), Timestamp>);
+pub struct FindingTimes(BTreeMap<(String, String, String), Timestamp>);
 
-impl Since {
+impl FindingTimes {
     /// What ConfigMap `maint-state` says. Where it cannot be read nothing is remembered; gates say that it cannot.
     #[must_use]
     pub fn of(facts: &Facts, settings: &Settings) -> Self {
@@ -115,7 +115,7 @@ impl Since {
         if self.0.is_empty() {
             return;
         }
-        for finding in findings.iter_mut().filter(|finding| finding.since.is_none() && is_about_the_cluster(finding)) {
+        for finding in findings.iter_mut().filter(|finding| finding.since.is_none() && is_cluster_wide(finding)) {
             let Some(object) = finding.evidence.first().map(|evidence| evidence.object.clone()) else { continue };
             let key = (finding.gate.as_str().to_owned(), finding.reason.as_str().to_owned(), object);
             finding.since = self.0.get(&key).copied();
@@ -124,11 +124,11 @@ impl Since {
 }
 
 /// Fills in since when from a wish of the node that was asked about: its record remembers what is about that node.
-pub fn since_of_wish(wish: &Maintenance, findings: &mut [Finding]) {
+pub fn fill_since_from_request(request: &Maintenance, findings: &mut [Finding]) {
     for finding in findings.iter_mut().filter(|finding| finding.since.is_none()) {
         let Some(first) = finding.evidence.first() else { continue };
         let key = (finding.gate.as_str().to_owned(), finding.reason.as_str().to_owned(), first.object.clone());
-        finding.since = wish.waits_since.iter().find(|(known, _)| *known == key).map(|(_, since)| *since);
+        finding.since = request.waits_since.iter().find(|(known, _)| *known == key).map(|(_, since)| *since);
     }
 }
 

@@ -4,15 +4,15 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status};
-use crate::facts::{Facts, Fill, Item, Listed, Malformed, Observation, Source, SourceSpec};
-use crate::gates::testing::{World, api_servers, green_matrix, now};
+use crate::facts::{Facts, Item, ListSource, Listed, Malformed, Observation, Source, SourceSpec};
+use crate::gates::testing::{World, api_servers, healthy_matrix, now};
 use crate::matrix::{ApiServer, CellVerdict, Readiness};
 
 type Data = BTreeMap<String, String>;
 
-struct From<'a>(&'a World);
+struct FromWorld<'a>(&'a World);
 
-impl Fill for From<'_> {
+impl ListSource for FromWorld<'_> {
     fn list<S: Source>(&mut self, row: &SourceSpec) -> Listed<S> {
         let documents = self.0.0.get(&row.id).cloned().unwrap_or_default();
         Observation::Known { value: documents.iter().map(S::item).collect(), at: now() }
@@ -40,7 +40,7 @@ fn addresses(facts: &Facts) -> Vec<String> {
 
 fn facts(world: &World) -> Facts {
     let mut facts = Facts::default();
-    facts.fill(&mut From(world));
+    facts.fill(&mut FromWorld(world));
     let servers = facts.nodes.good().map(|node| ApiServer {
         name: node.metadata.name.clone(),
         node: Some(node.metadata.name.clone()),
@@ -48,12 +48,12 @@ fn facts(world: &World) -> Facts {
         readiness: Readiness::Ready,
     });
     facts.api_servers = Observation::Known { value: servers.collect(), at: now() };
-    facts.matrix = Observation::Known { value: green_matrix(), at: now() };
+    facts.matrix = Observation::Known { value: healthy_matrix(), at: now() };
     facts
 }
 
-fn look(facts: &Facts) -> Look {
-    Look::of(facts, None, &crate::config::Settings::default(), now())
+fn observe(facts: &Facts) -> ObservedState {
+    ObservedState::of(facts, None, &crate::config::Settings::default(), now())
 }
 
 fn data(pairs: &[(&str, &str)]) -> Data {
@@ -70,9 +70,9 @@ fn later(seconds: i64) -> Timestamp {
 }
 
 #[test]
-fn the_first_look_remembers_all_that_is_good_and_the_second_writes_nothing() {
+fn writes_healthy_state_once() {
     let (_, facts) = healthy();
-    let first = decide(&Data::new(), &look(&facts), 3, now());
+    let first = decide(&Data::new(), &observe(&facts), 3, now());
     assert_eq!(servers_of(&first.data).expect("servers"), ["worker1", "worker2", "worker3"]);
     assert_eq!(first.data["term"], "3");
     let green: Value = serde_json::from_str(&first.data["last-green-matrix"]).expect("JSON");
@@ -81,12 +81,12 @@ fn the_first_look_remembers_all_that_is_good_and_the_second_writes_nothing() {
 
     let mut old: Data = first.data.iter().map(|(key, text)| ((*key).to_owned(), text.clone())).collect();
     old.insert("circuit-breaker".to_owned(), "{".to_owned());
-    let again = decide(&old, &look(&facts), 3, later(60));
+    let again = decide(&old, &observe(&facts), 3, later(60));
     assert_eq!(again, Decision::default(), "and a key that nobody here knows is none of our business");
 }
 
 #[test]
-fn a_server_is_forgotten_only_with_its_node() {
+fn removes_a_server_only_when_its_node_is_deleted() {
     let known = r#"{"worker1":"10.0.0.1:6443","worker2":"10.0.0.2:6443","worker3":"10.0.0.3:6443"}"#;
     type Edit = fn(&mut World, &mut Facts);
     let rows: Vec<(&str, Edit, Option<&[&str]>)> = vec![
@@ -141,7 +141,7 @@ fn a_server_is_forgotten_only_with_its_node() {
             None,
         ),
     ];
-    for (name, edit, wanted) in rows {
+    for (name, edit, expected) in rows {
         let (mut world, mut facts) = healthy();
         // Addresses as in the fixture, so that nothing but the edit is a change.
         let known: Data = {
@@ -154,23 +154,23 @@ fn a_server_is_forgotten_only_with_its_node() {
             data(&[("api-servers", &serde_json::to_string(&good).expect("JSON")), ("term", "1")])
         };
         edit(&mut world, &mut facts);
-        let decision = decide(&known, &Look { matrix: None, ..look(&facts) }, 1, now());
-        let wanted = wanted.map(|all| all.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>());
-        assert_eq!(servers_of(&decision.data), wanted, "{name}");
+        let decision = decide(&known, &ObservedState { matrix: None, ..observe(&facts) }, 1, now());
+        let expected = expected.map(|all| all.iter().map(|one| (*one).to_owned()).collect::<Vec<_>>());
+        assert_eq!(servers_of(&decision.data), expected, "{name}");
     }
 }
 
 #[test]
-fn a_server_that_moved_has_its_new_address_once_it_is_ready_there() {
+fn updates_the_address_of_a_ready_server() {
     let (_, facts) = healthy();
     let old = data(&[("api-servers", r#"{"worker1":"192.0.2.9:6443"}"#), ("term", "1")]);
-    let decision = decide(&old, &look(&facts), 1, now());
+    let decision = decide(&old, &observe(&facts), 1, now());
     let known = parse_api_servers(&decision.data["api-servers"]).expect("readable");
     assert_eq!(known["worker1"], format!("{}:6443", addresses(&facts)[0]));
 }
 
 #[test]
-fn what_cannot_be_read_is_replaced_by_proof_alone() {
+fn replaces_an_unreadable_key_only_with_verified_data() {
     type Edit = fn(&mut Facts);
     let failed: Edit = |facts| {
         // What the observer makes of a key that it cannot read.
@@ -201,9 +201,9 @@ fn what_cannot_be_read_is_replaced_by_proof_alone() {
         }
         let old =
             data(&[("api-servers", "worker1, worker2"), ("last-green-matrix", "9/9"), ("since", "{}"), ("term", "2")]);
-        let decision = decide(&old, &look(&facts), 2, now());
-        let told: Vec<(&str, bool)> = decision.unreadable.iter().map(|one| (one.key, one.replaced)).collect();
-        assert_eq!(told, [("api-servers", replaced), ("last-green-matrix", false), ("since", false)], "{name}");
+        let decision = decide(&old, &observe(&facts), 2, now());
+        let reported: Vec<(&str, bool)> = decision.unreadable.iter().map(|one| (one.key, one.replaced)).collect();
+        assert_eq!(reported, [("api-servers", replaced), ("last-green-matrix", false), ("since", false)], "{name}");
         assert_eq!(decision.unreadable[0].text, "worker1, worker2", "{name}: the log has the old text");
         let written: Vec<&str> = decision.data.keys().copied().collect();
         assert_eq!(written, if replaced { vec!["api-servers"] } else { vec![] }, "{name}");
@@ -211,7 +211,7 @@ fn what_cannot_be_read_is_replaced_by_proof_alone() {
 }
 
 #[test]
-fn only_a_full_sweep_with_nothing_but_green_cells_counts() {
+fn records_only_complete_healthy_sweeps() {
     let rows: [(&str, fn(&mut crate::matrix::Matrix), bool); 4] = [
         ("full and green", |_| {}, true),
         ("one cell is red", |matrix| matrix.cells[0].verdict = CellVerdict::Broken, false),
@@ -225,29 +225,30 @@ fn only_a_full_sweep_with_nothing_but_green_cells_counts() {
             false,
         ),
     ];
-    for (name, edit, wanted) in rows {
+    for (name, edit, expected) in rows {
         let (_, mut facts) = healthy();
         if let Observation::Known { value, .. } = &mut facts.matrix {
             edit(value);
         }
-        assert_eq!(look(&facts).matrix.is_some(), wanted, "{name}");
+        assert_eq!(observe(&facts).matrix.is_some(), expected, "{name}");
     }
 }
 
 #[test]
-fn the_time_of_an_unchanged_matrix_is_written_now_and_then() {
-    let green = |seconds: i64, line: &str| GreenMatrix { at: later(seconds), servers: 3, nodes: 3, line: line.into() };
-    let old = data(&[("last-green-matrix", &document::text(&green(0, "9/9"))), ("term", "1")]);
+fn refreshes_the_time_of_an_unchanged_matrix_periodically() {
+    let green =
+        |seconds: i64, line: &str| HealthyMatrix { at: later(seconds), servers: 3, nodes: 3, line: line.into() };
+    let old = data(&[("last-green-matrix", &document::to_json(&green(0, "9/9"))), ("term", "1")]);
     let rows = [(10, "9/9", false), (599, "9/9", false), (600, "9/9", true), (10, "12/12", true)];
-    for (seconds, line, wanted) in rows {
-        let look = Look { matrix: Some(green(seconds, line)), ..Look::default() };
-        let written = decide(&old, &look, 1, later(seconds)).data.contains_key("last-green-matrix");
-        assert_eq!(written, wanted, "{seconds} {line}");
+    for (seconds, line, expected) in rows {
+        let observed = ObservedState { matrix: Some(green(seconds, line)), ..ObservedState::default() };
+        let written = decide(&old, &observed, 1, later(seconds)).data.contains_key("last-green-matrix");
+        assert_eq!(written, expected, "{seconds} {line}");
     }
 }
 
 #[test]
-fn an_old_leader_writes_nothing_and_a_new_one_its_term_first() {
+fn new_leader_writes_its_term_and_old_leader_writes_nothing() {
     let rows = [
         (None, Some("3"), false),
         (Some("2"), Some("3"), false),
@@ -259,9 +260,9 @@ fn an_old_leader_writes_nothing_and_a_new_one_its_term_first() {
     for (old, written, overtaken) in rows {
         let old: Data = old.map(|text| data(&[("term", text)])).unwrap_or_default();
         let (_, facts) = healthy();
-        let empty = decide(&old, &Look::default(), 3, now());
-        assert_eq!((empty.data.get("term").map(String::as_str), empty.overtaken), (written, overtaken), "{old:?}");
-        let full = decide(&old, &look(&facts), 3, now());
+        let empty = decide(&old, &ObservedState::default(), 3, now());
+        assert_eq!((empty.data.get("term").map(String::as_str), empty.superseded), (written, overtaken), "{old:?}");
+        let full = decide(&old, &observe(&facts), 3, now());
         assert_eq!(full.data.is_empty(), overtaken, "{old:?}");
     }
 }
@@ -286,12 +287,12 @@ fn degraded(objects: &[&str]) -> Finding {
     finding(GateId::LonghornVolumes, Status::Block, Reason::LonghornVolumeDegraded, objects)
 }
 
-fn fine(gate: GateId) -> Finding {
+fn passing(gate: GateId) -> Finding {
     finding(gate, Status::Pass, Reason::Passed, &[])
 }
 
-fn found(moment: Moment, findings: &[Finding], at: Timestamp) -> Look {
-    Look::of(&Facts::default(), Some((moment, findings)), &crate::config::Settings::default(), at)
+fn found(moment: Moment, findings: &[Finding], at: Timestamp) -> ObservedState {
+    ObservedState::of(&Facts::default(), Some((moment, findings)), &crate::config::Settings::default(), at)
 }
 
 fn lines(text: &str) -> Vec<String> {
@@ -303,7 +304,7 @@ fn lines(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn since_when_survives_until_it_is_over() {
+fn keeps_the_start_time_until_the_finding_resolves() {
     let a = "longhorn-volumes LonghornVolumeDegraded a 0";
     let b = "longhorn-volumes LonghornVolumeDegraded b 0";
     let unknown =
@@ -317,9 +318,9 @@ fn since_when_survives_until_it_is_over() {
             vec![degraded(&["a", "b", "c"])],
             vec![a, b, "longhorn-volumes LonghornVolumeDegraded c 90"],
         ),
-        ("all over", Moment::Start, vec![fine(GateId::LonghornVolumes)], vec![]),
-        ("not asked", Moment::Start, vec![fine(GateId::Attachments)], vec![a, b]),
-        ("asked in part only", Moment::Verify, vec![fine(GateId::LonghornVolumes)], vec![a, b]),
+        ("all over", Moment::Start, vec![passing(GateId::LonghornVolumes)], vec![]),
+        ("not asked", Moment::Start, vec![passing(GateId::Attachments)], vec![a, b]),
+        ("asked in part only", Moment::Verify, vec![passing(GateId::LonghornVolumes)], vec![a, b]),
         (
             "could not be read",
             Moment::Start,
@@ -340,35 +341,35 @@ fn since_when_survives_until_it_is_over() {
         ),
     ];
     let first = decide(&Data::new(), &found(Moment::Start, &[degraded(&["a", "b"])], now()), 1, now());
-    for (name, moment, findings, wanted) in rows {
+    for (name, moment, findings, expected) in rows {
         let mut old = data(&[("term", "1")]);
         old.insert("since".to_owned(), first.data["since"].clone());
         let decision = decide(&old, &found(moment, &findings, later(90)), 1, later(90));
         let text = decision.data.get("since").unwrap_or(&old["since"]);
-        let mut wanted: Vec<String> = wanted.into_iter().map(str::to_owned).collect();
-        wanted.sort();
-        assert_eq!(lines(text), wanted, "{name}");
+        let mut expected: Vec<String> = expected.into_iter().map(str::to_owned).collect();
+        expected.sort();
+        assert_eq!(lines(text), expected, "{name}");
     }
 }
 
 #[test]
-fn looks_between_two_writes_add_up() {
-    let mut look = found(Moment::Start, &[degraded(&["a"]), fine(GateId::Attachments)], now());
-    look.then(found(Moment::Start, &[degraded(&["a", "b"])], later(10)));
-    look.then(found(Moment::Cordoned, &[fine(GateId::LonghornVolumes)], later(20)));
-    let decision = decide(&Data::new(), &look, 1, later(20));
-    let wanted = ["longhorn-volumes LonghornVolumeDegraded a 0", "longhorn-volumes LonghornVolumeDegraded b 10"];
-    assert_eq!(lines(&decision.data["since"]), wanted);
+fn merges_observations_between_writes() {
+    let mut observed = found(Moment::Start, &[degraded(&["a"]), passing(GateId::Attachments)], now());
+    observed.merge(found(Moment::Start, &[degraded(&["a", "b"])], later(10)));
+    observed.merge(found(Moment::Cordoned, &[passing(GateId::LonghornVolumes)], later(20)));
+    let decision = decide(&Data::new(), &observed, 1, later(20));
+    let expected = ["longhorn-volumes LonghornVolumeDegraded a 0", "longhorn-volumes LonghornVolumeDegraded b 10"];
+    assert_eq!(lines(&decision.data["since"]), expected);
     let unreadable = finding(GateId::LonghornVolumes, Status::Unknown, Reason::ObservationFailed, &["x"]);
-    look.then(found(Moment::Start, &[unreadable], later(30)));
-    let decision = decide(&Data::new(), &look, 1, later(30));
+    observed.merge(found(Moment::Start, &[unreadable], later(30)));
+    let decision = decide(&Data::new(), &observed, 1, later(30));
     assert_eq!(lines(&decision.data["since"]).len(), 3, "what cannot be read is not over");
-    look.then(found(Moment::Start, &[fine(GateId::LonghornVolumes)], later(40)));
-    assert!(!decide(&Data::new(), &look, 1, later(40)).data.contains_key("since"));
+    observed.merge(found(Moment::Start, &[passing(GateId::LonghornVolumes)], later(40)));
+    assert!(!decide(&Data::new(), &observed, 1, later(40)).data.contains_key("since"));
 }
 
 #[test]
-fn the_list_is_bounded_and_the_oldest_stay() {
+fn bounds_the_list_and_keeps_the_oldest() {
     let objects: Vec<String> = (0..90).map(|number| format!("old-{number:03}")).collect();
     let names: Vec<&str> = objects.iter().map(String::as_str).collect();
     let first = decide(&Data::new(), &found(Moment::Start, &[degraded(&names)], now()), 1, now());
@@ -383,25 +384,25 @@ fn the_list_is_bounded_and_the_oldest_stay() {
 }
 
 #[test]
-fn findings_are_given_their_age_where_their_source_has_none() {
+fn fills_in_missing_start_times() {
     let entry = r#"[{"gate":"longhorn-volumes","reason":"LonghornVolumeDegraded","object":"a","since":"2026-11-29T01:00:00Z"}]"#;
     let at: Timestamp = "2026-11-29T01:00:00Z".parse().expect("a time");
-    let told = now();
-    let with_own = Finding { since: Some(told), ..degraded(&["a"]) };
+    let reported = now();
+    let with_own = Finding { since: Some(reported), ..degraded(&["a"]) };
     let rows = [
         (entry, degraded(&["a", "b"]), Some(at)),
         (entry, degraded(&["b", "a"]), None),
-        (entry, with_own, Some(told)),
+        (entry, with_own, Some(reported)),
         (entry, finding(GateId::LonghornVolumes, Status::Block, Reason::LonghornVolumeFaulted, &["a"]), None),
-        (entry, fine(GateId::LonghornVolumes), None),
+        (entry, passing(GateId::LonghornVolumes), None),
         ("{", degraded(&["a"]), None),
     ];
-    for (text, finding, wanted) in rows {
+    for (text, finding, expected) in rows {
         let mut world = World::healthy();
         *world.of(SourceId::ConfigMaps) =
             vec![json!({"metadata": {"name": "maint-state", "namespace": "maint"}, "data": {"since": text}})];
         let mut findings = [finding];
-        Since::of(&facts(&world), &crate::config::Settings::default()).fill(&mut findings);
-        assert_eq!(findings[0].since, wanted, "{text} {findings:?}");
+        FindingTimes::of(&facts(&world), &crate::config::Settings::default()).fill(&mut findings);
+        assert_eq!(findings[0].since, expected, "{text} {findings:?}");
     }
 }

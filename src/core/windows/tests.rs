@@ -4,7 +4,7 @@ mod properties;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{Open, WindowState, next_openings, state, told};
+use super::{Open, WindowState, local_and_utc, next_occurrences, state};
 use crate::config::{Weekday, Window, Zone};
 
 const HOUR: SignedDuration = SignedDuration::from_hours(1);
@@ -242,13 +242,13 @@ fn open_and_closed() {
         ),
         ("beyond it", "a all 21:30 1h UTC", "9999-12-30T21:29:59Z", "closed for ever"),
     ];
-    for (name, text, now, wanted) in rows {
-        assert_eq!(line(&windows(text), at(now)), *wanted, "{name}");
+    for (name, text, now, expected) in rows {
+        assert_eq!(line(&windows(text), at(now)), *expected, "{name}");
     }
 }
 
 #[test]
-fn the_next_openings_are_those_of_the_calendar() {
+fn next_occurrences_follow_the_calendar() {
     let rows: &[(&str, &str, &str, &str)] = &[
         ("none", "", "2026-11-30T01:00:00Z", ""),
         ("weekly", "a fri 22:00 6h UTC", "2026-12-04T22:00:00Z", "a-2026-12-11 a-2026-12-18 a-2026-12-25"),
@@ -272,14 +272,15 @@ fn the_next_openings_are_those_of_the_calendar() {
             "early-2026-04-05 early-2026-04-12 early-2026-04-19",
         ),
     ];
-    for (name, text, now, wanted) in rows {
-        let found: Vec<String> = next_openings(&windows(text), at(now), 3).iter().map(super::Opening::id).collect();
-        assert_eq!(found.join(" "), *wanted, "{name}");
+    for (name, text, now, expected) in rows {
+        let found: Vec<String> =
+            next_occurrences(&windows(text), at(now), 3).iter().map(super::Occurrence::id).collect();
+        assert_eq!(found.join(" "), *expected, "{name}");
     }
 }
 
 #[test]
-fn what_closed_last_is_told() {
+fn reports_the_occurrence_that_closed_last() {
     let rows: &[(&str, &str, &str, Option<&str>)] = &[
         ("a week ago", "a fri 22:00 6h UTC", "2026-12-04T21:00:00Z", Some("a-2026-11-27")),
         (
@@ -290,14 +291,14 @@ fn what_closed_last_is_told() {
         ),
         ("none", "", "2026-12-01T01:00:00Z", None),
     ];
-    for (name, text, now, wanted) in rows {
+    for (name, text, now, expected) in rows {
         let WindowState::Closed(closed) = state(&windows(text), HOUR, at(now)) else { panic!("{name}: open") };
-        assert_eq!(closed.last.map(|last| last.id()).as_deref(), *wanted, "{name}");
+        assert_eq!(closed.last.map(|last| last.id()).as_deref(), *expected, "{name}");
     }
 }
 
 #[test]
-fn instants_are_told_by_both_clocks() {
+fn formats_local_time_and_utc() {
     let berlin: Zone = "Europe/Berlin".parse().expect("a zone");
     let rows = [
         ("winter", "2026-11-30T22:00:00Z", &berlin, "Mon 2026-11-30 23:00 CET (2026-11-30T22:00Z)"),
@@ -305,7 +306,7 @@ fn instants_are_told_by_both_clocks() {
         ("with seconds", "2026-11-30T22:00:07Z", &berlin, "Mon 2026-11-30 23:00:07 CET (2026-11-30T22:00:07Z)"),
         ("UTC", "2026-11-30T22:00:00Z", &Zone::UTC, "Mon 2026-11-30 22:00 UTC"),
     ];
-    for (name, instant, zone, wanted) in rows {
-        assert_eq!(told(at(instant), zone), wanted, "{name}");
+    for (name, instant, zone, expected) in rows {
+        assert_eq!(local_and_utc(at(instant), zone), expected, "{name}");
     }
 }

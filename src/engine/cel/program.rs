@@ -13,7 +13,7 @@ use cel::common::value::{CowVal, Val};
 use cel::{Context, Env, ExecutionError, FunctionContext, IdedExpr, Value};
 
 /// Our own functions; no expression can spell their names.
-const PAY: &str = "@pay";
+const CHARGE: &str = "@pay";
 const EQUALS: &str = "==";
 /// Names that are no variables: types, and the namespace of `optional.of`.
 const BUILT_IN: &[&str] =
@@ -35,7 +35,7 @@ impl Budget {
     pub(super) const BYTES: usize = 64 * 1024 * 1024;
 
     /// Takes away what is left.
-    pub(super) fn end(&self) {
+    pub(super) fn revoke(&self) {
         self.0.store(Self::BYTES, Ordering::Relaxed);
     }
 
@@ -44,7 +44,7 @@ impl Budget {
         self.0.load(Ordering::Relaxed) >= Self::BYTES
     }
 
-    fn pay(&self, value: &dyn Val) -> bool {
+    fn charge(&self, value: &dyn Val) -> bool {
         if !self.is_spent() {
             self.0.fetch_add(size(value), Ordering::Relaxed);
         }
@@ -85,10 +85,10 @@ impl Program {
         Rewriter { bound: vec![variable.to_owned()], env: &env }.visit(&mut tree)?;
         let (mut context, budget) = (Context::with_env(env), budget.clone());
         let pay: Function = Box::new(move |call| {
-            let paid = call.args.pop().filter(|value| budget.pay(value.as_ref()));
-            paid.ok_or_else(|| ExecutionError::function_error(PAY, "the budget is spent"))
+            let paid = call.args.pop().filter(|value| budget.charge(value.as_ref()));
+            paid.ok_or_else(|| ExecutionError::function_error(CHARGE, "the budget is spent"))
         });
-        for (name, function) in [(PAY, pay), (EQUALS, Box::new(equals))] {
+        for (name, function) in [(CHARGE, pay), (EQUALS, Box::new(equals))] {
             context.add_function(name, function).map_err(|error| format!("cannot be limited: {error}"))?;
         }
         Ok(Self { tree, variable, context })
@@ -122,20 +122,20 @@ struct Rewriter<'a> {
 
 impl Rewriter<'_> {
     fn visit(&mut self, tree: &mut IdedExpr) -> Result<(), String> {
-        if self.below(tree)? {
-            wrap(tree, PAY);
+        if self.visit_children(tree)? {
+            wrap(tree, CHARGE);
         }
         Ok(())
     }
 
-    fn paid(&mut self, tree: &mut IdedExpr) -> Result<(), String> {
-        self.below(tree)?;
-        wrap(tree, PAY);
+    fn visit_and_charge(&mut self, tree: &mut IdedExpr) -> Result<(), String> {
+        self.visit_children(tree)?;
+        wrap(tree, CHARGE);
         Ok(())
     }
 
     /// Rewrites what is below a node, and says whether its own value is to be paid for.
-    fn below(&mut self, tree: &mut IdedExpr) -> Result<bool, String> {
+    fn visit_children(&mut self, tree: &mut IdedExpr) -> Result<bool, String> {
         match &mut tree.expr {
             Expr::Literal(_) => return Ok(true),
             Expr::Ident(name) if self.bound.contains(name) => return Ok(true),
@@ -143,13 +143,13 @@ impl Rewriter<'_> {
             Expr::Ident(name) if name.starts_with('@') || BUILT_IN.contains(&name.as_str()) => {}
             Expr::Ident(name) => return Err(format!("has the unknown variable `{name}`")),
             // A field costs its own size, not that of its object.
-            Expr::Select(select) => return self.below(&mut select.operand),
-            Expr::List(list) => list.elements.iter_mut().try_for_each(|element| self.paid(element))?,
+            Expr::Select(select) => return self.visit_children(&mut select.operand),
+            Expr::List(list) => list.elements.iter_mut().try_for_each(|element| self.visit_and_charge(element))?,
             Expr::Map(map) => {
                 for entry in &mut map.entries {
                     if let EntryExpr::MapEntry(entry) = &mut entry.expr {
-                        self.paid(&mut entry.key)?;
-                        self.paid(&mut entry.value)?;
+                        self.visit_and_charge(&mut entry.key)?;
+                        self.visit_and_charge(&mut entry.value)?;
                     }
                 }
             }
@@ -165,7 +165,7 @@ impl Rewriter<'_> {
                 self.bound.truncate(outer);
             }
             Expr::Call(call) => {
-                self.known(call)?;
+                self.check_function(call)?;
                 call.target.as_deref_mut().into_iter().chain(&mut call.args).try_for_each(|part| self.visit(part))?;
                 let negated = call.func_name == operators::NOT_EQUALS;
                 if negated || call.func_name == operators::EQUALS {
@@ -180,7 +180,7 @@ impl Rewriter<'_> {
         Ok(false)
     }
 
-    fn known(&self, call: &CallExpr) -> Result<(), String> {
+    fn check_function(&self, call: &CallExpr) -> Result<(), String> {
         let name = match call.target.as_ref().map(|target| &target.expr) {
             Some(Expr::Ident(space)) if space == "optional" => format!("optional.{}", call.func_name),
             _ => call.func_name.clone(),

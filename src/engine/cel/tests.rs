@@ -6,7 +6,7 @@ use serde_json::json;
 
 use super::*;
 
-fn question(expression: &str) -> Cel {
+fn cel_gate(expression: &str) -> Cel {
     assert!(expression.len() <= MAX_SOURCE_BYTES, "the configuration would refuse it");
     let over = if expression.contains("objects") { "list" } else { "each" };
     let cel = json!({"api_version": "v1", "kind": "Pod", "resource": "pods", "over": over, "expression": expression});
@@ -14,19 +14,19 @@ fn question(expression: &str) -> Cel {
 }
 
 /// The first reason, `holds`, or the failure; with so much time that a busy machine changes nothing.
-fn told(question: &Cel, count: usize) -> String {
+fn outcome(gate: &Cel, count: usize) -> String {
     let object = |index| {
         AnyObject::item(&json!({"metadata": {"name": format!("p{index}"), "managedFields": [{}]},
             "status": {"ready": 3, "gone": null, "conditions": [{"type": "Ready", "status": "False"}]}}))
     };
-    match judge(question, (0..count).map(object).collect(), Duration::from_secs(300)) {
+    match evaluate_items(gate, (0..count).map(object).collect(), Duration::from_secs(300)) {
         Ok(faults) => faults.first().map_or("holds", |(reason, _)| reason.as_str()).to_owned(),
         Err((_, why)) => why,
     }
 }
 
 #[test]
-fn true_false_absent_and_wrong_are_told_apart() {
+fn distinguishes_true_false_absent_and_invalid() {
     let (no, absent, wrong) = ("CustomGateFalse", "CustomGateFieldAbsent", "ObservationMalformed");
     let rows = [
         ("object.status.ready + 1 == 4 && object.status.ready == 3.0 && object.kind != null", "holds"),
@@ -49,26 +49,26 @@ fn true_false_absent_and_wrong_are_told_apart() {
         ("1 / 0 == 1", wrong),
         ("9223372036854775807 + object.status.ready < 0", wrong),
     ];
-    for (expression, wanted) in rows {
-        assert_eq!(told(&question(expression), 2), wanted, "{expression}");
+    for (expression, expected) in rows {
+        assert_eq!(outcome(&cel_gate(expression), 2), expected, "{expression}");
     }
 }
 
 #[test]
-fn neither_nothing_nor_a_part_is_all() {
-    let all = question("objects.all(o, o.status.ready > 0)");
-    assert_eq!(told(&all, 0), "CustomGateSelectorEmpty");
-    assert_eq!(told(&Cel { name: Some("other".to_owned()), ..all.clone() }, 2), "CustomGateSelectorEmpty");
+fn empty_or_oversized_selection_does_not_pass() {
+    let all = cel_gate("objects.all(o, o.status.ready > 0)");
+    assert_eq!(outcome(&all, 0), "CustomGateSelectorEmpty");
+    assert_eq!(outcome(&Cel { name: Some("other".to_owned()), ..all.clone() }, 2), "CustomGateSelectorEmpty");
     let of_no_namespace = Cel { namespace: Some("other".to_owned()), allow_empty: true, ..all.clone() };
-    assert_eq!(told(&of_no_namespace, 2), "ObservationMalformed");
-    assert_eq!(told(&all, MAX_ITEMS), "holds");
-    assert!(told(&all, MAX_ITEMS + 1).starts_with("more than 500 pods (v1)"));
-    assert_eq!(told(&Cel { allow_empty: true, ..all }, 0), "holds");
-    assert_eq!(told(&Cel { allow_empty: true, ..question("size(objects) > 0") }, 0), "CustomGateFalse");
+    assert_eq!(outcome(&of_no_namespace, 2), "ObservationMalformed");
+    assert_eq!(outcome(&all, MAX_ITEMS), "holds");
+    assert!(outcome(&all, MAX_ITEMS + 1).starts_with("more than 500 pods (v1)"));
+    assert_eq!(outcome(&Cel { allow_empty: true, ..all }, 0), "holds");
+    assert_eq!(outcome(&Cel { allow_empty: true, ..cel_gate("size(objects) > 0") }, 0), "CustomGateFalse");
 }
 
 #[test]
-fn what_cannot_work_does_not_compile() {
+fn rejects_invalid_expressions_at_compile_time() {
     let rows = [
         ("object.a ==", "does not compile at 1:"),
         ("objetc.a", "unknown variable `objetc`"),
@@ -79,14 +79,14 @@ fn what_cannot_work_does_not_compile() {
         ("@pay(true)", "does not compile"),
         ("'\\ud800' == '\u{0}\u{202e}", "does not compile"),
     ];
-    for (expression, wanted) in rows {
-        let error = check(&question(expression)).expect_err(expression);
-        assert!(error.contains(wanted), "{expression}: {error}");
+    for (expression, expected) in rows {
+        let error = check(&cel_gate(expression)).expect_err(expression);
+        assert!(error.contains(expected), "{expression}: {error}");
     }
 }
 
 #[test]
-fn no_depth_ends_the_process() {
+fn deep_nesting_does_not_crash_the_process() {
     for (before, after) in [
         ("(", ")"),
         ("(", ""),
@@ -101,7 +101,7 @@ fn no_depth_ends_the_process() {
     ] {
         let times = 4090 / (before.len() + after.len());
         let expression = format!("{}object{}", before.repeat(times), after.repeat(times));
-        assert_ne!(told(&question(&expression), 1), "holds", "{before} {after}");
+        assert_ne!(outcome(&cel_gate(&expression), 1), "holds", "{before} {after}");
     }
 }
 
@@ -111,13 +111,13 @@ fn endless() -> String {
 }
 
 #[test]
-fn what_would_not_end_or_fill_the_memory_spends_its_budget() {
+fn runaway_expressions_exhaust_the_budget() {
     let growing = |step: &str| format!("size(['x']{}) > 0 || true", format!(".map(a, {step})").repeat(20));
     for expression in
         [endless(), growing("a + a + a + a"), growing("[a, a, a, a]"), growing("optional.of({1: a, 2: a, 3: a})")]
     {
         assert_eq!(
-            told(&question(&expression), 1),
+            outcome(&cel_gate(&expression), 1),
             "the expression handles more than 64 MiB of values",
             "{expression}"
         );
@@ -125,8 +125,8 @@ fn what_would_not_end_or_fill_the_memory_spends_its_budget() {
 }
 
 #[test]
-fn who_stops_waiting_takes_the_budget_away() {
+fn timeout_revokes_the_budget() {
     let budget = Budget::default();
-    let late = evaluate(&question(&endless()), vec![(String::new(), Value::Null)], Duration::ZERO, &budget);
+    let late = evaluate(&cel_gate(&endless()), vec![(String::new(), Value::Null)], Duration::ZERO, &budget);
     assert!(matches!(late, Err((FailureKind::Timeout, _))) && budget.is_spent(), "{late:?}");
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use kube::Config;
 use kube::config::{AuthInfo, KubeConfigOptions, Kubeconfig, KubeconfigError};
-use maint_core::matrix::classify::{Answer, one_line};
+use maint_core::matrix::classify::{ProbeResult, one_line};
 
 use super::unpooled::unpooled;
 use super::{ClientError, Exchange, FailureClass, get};
@@ -21,7 +21,7 @@ const READ_SECONDS: u64 = 50;
 /// Limit for a request that is not taken, in seconds.
 const WRITE_SECONDS: u64 = 15;
 /// Limit of the first question to a cluster, in seconds.
-const FIRST_QUESTION_SECONDS: u64 = 10;
+const FIRST_REQUEST_SECONDS: u64 = 10;
 /// A name that every API server's certificate has where it lacks the server's own address (kubeadm, k3s, RKE2).
 pub const FALLBACK_SERVER_NAME: &str = "kubernetes.default.svc";
 
@@ -74,14 +74,14 @@ impl Access {
             None if in_pod => "the pod's service account".to_owned(),
             None => "the kubeconfig".to_owned(),
         };
-        Ok(Self { name, ..Self::of(config)? })
+        Ok(Self { name, ..Self::from_config(config)? })
     }
 
     /// Takes a configuration that was made elsewhere, and sets what every client of maint needs.
     ///
     /// # Errors
     /// If it switches verification off.
-    pub fn of(mut config: Config) -> Result<Self, ClientError> {
+    pub fn from_config(mut config: Config) -> Result<Self, ClientError> {
         if config.accept_invalid_certs {
             return Err(ClientError::Insecure { server: config.cluster_url.to_string() });
         }
@@ -131,14 +131,14 @@ impl Access {
     /// # Errors
     /// If it cannot be built.
     pub fn client(&self) -> Result<kube::Client, ClientError> {
-        built(kube::Client::try_from(self.config.clone()), &self.config)
+        map_build_error(kube::Client::try_from(self.config.clone()), &self.config)
     }
 
     /// The kind of client that single API servers are asked with, for the server of the configuration: tests need no
     /// certificate then.
     #[cfg(test)]
     pub(crate) fn unpooled(&self) -> Result<kube::Client, ClientError> {
-        built(unpooled(&self.config), &self.config)
+        map_build_error(unpooled(&self.config), &self.config)
     }
 }
 
@@ -152,7 +152,7 @@ impl Servers for Access {
         if config.tls_server_name.is_none() {
             config.tls_server_name = tls_server_name.map(str::to_owned);
         }
-        built(unpooled(&config), &config)
+        map_build_error(unpooled(&config), &config)
     }
 }
 
@@ -174,7 +174,7 @@ fn server_url(address: &str) -> Result<http::Uri, ClientError> {
         .map_err(|_| bad("wanted host:port"))
 }
 
-fn built(client: kube::Result<kube::Client>, config: &Config) -> Result<kube::Client, ClientError> {
+fn map_build_error(client: kube::Result<kube::Client>, config: &Config) -> Result<kube::Client, ClientError> {
     client.map_err(|error| match error {
         kube::Error::Auth(error) => ClientError::Credentials { detail: one_line(&error.to_string()) },
         error => ClientError::Build { server: config.cluster_url.to_string(), detail: one_line(&error.to_string()) },
@@ -222,7 +222,7 @@ async fn from_kubeconfig(kubeconfig: Kubeconfig, context: Option<&str>) -> Resul
 pub async fn connect(options: &AccessOptions, clock: &Clock) -> Result<(Access, kube::Client), ClientError> {
     let access = Access::load(options).await?;
     let client = access.client()?;
-    ask_version(&access.server(), &client, clock).await?;
+    check_connection(&access.server(), &client, clock).await?;
     Ok((access, client))
 }
 
@@ -239,19 +239,19 @@ pub async fn connect_at(
 ) -> Result<(Access, kube::Client), ClientError> {
     let access = Access::load(options).await?;
     let client = Servers::client(&access, address, None)?;
-    match ask_version(address, &client, clock).await {
+    match check_connection(address, &client, clock).await {
         Ok(()) => Ok((access, client)),
         Err(ClientError::Tls { .. }) => {
             let named = Servers::client(&access, address, Some(FALLBACK_SERVER_NAME))?;
-            ask_version(address, &named, clock).await?;
+            check_connection(address, &named, clock).await?;
             Ok((access, named))
         }
         Err(error) => Err(error),
     }
 }
 
-async fn ask_version(server: &str, client: &kube::Client, clock: &Clock) -> Result<(), ClientError> {
-    let limit = Duration::from_secs(FIRST_QUESTION_SECONDS);
+async fn check_connection(server: &str, client: &kube::Client, clock: &Clock) -> Result<(), ClientError> {
+    let limit = Duration::from_secs(FIRST_REQUEST_SECONDS);
     let server = server.to_owned();
     match get(client, clock, "/version", &[], limit, 4_096).await {
         Exchange::Failed(failure) if failure.class == FailureClass::Credentials => {
@@ -259,17 +259,17 @@ async fn ask_version(server: &str, client: &kube::Client, clock: &Clock) -> Resu
         }
         exchange => match exchange.into_answer() {
             // Only 401 says that nothing will work; a hardened cluster may forbid /version and allow the rest.
-            Answer::Response(response) if response.status == 401 => {
+            ProbeResult::Response(response) if response.status == 401 => {
                 Err(ClientError::Forbidden { server, detail: format!("HTTP 401: {}", one_line(&response.body)) })
             }
-            Answer::Response(_) => Ok(()),
-            Answer::TimedOut { seconds } => {
+            ProbeResult::Response(_) => Ok(()),
+            ProbeResult::TimedOut { seconds } => {
                 Err(ClientError::Unreachable { server, detail: format!("no answer within {seconds} s") })
             }
-            Answer::NoConnection { detail } | Answer::NotSent { detail } => {
+            ProbeResult::NoConnection { detail } | ProbeResult::NotSent { detail } => {
                 Err(ClientError::Unreachable { server, detail })
             }
-            Answer::Tls { detail } => Err(ClientError::Tls { server, detail }),
+            ProbeResult::Tls { detail } => Err(ClientError::Tls { server, detail }),
         },
     }
 }

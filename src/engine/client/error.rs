@@ -91,7 +91,7 @@ impl ClientError {
     /// Whether waiting may help: a server that starts answers nobody, has no certificate yet, or knows nobody yet. What is
     /// wrong with a kubeconfig stays wrong.
     #[must_use]
-    pub const fn may_pass(&self) -> bool {
+    pub const fn is_transient(&self) -> bool {
         matches!(self, Self::Unreachable { .. } | Self::Tls { .. } | Self::Forbidden { .. })
     }
 

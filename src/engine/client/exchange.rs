@@ -5,7 +5,7 @@ use std::time::Duration;
 use http_body_util::BodyExt;
 use hyper::body::Body as _;
 use kube::client::Body;
-use maint_core::matrix::classify::{Answer, Response, one_line};
+use maint_core::matrix::classify::{ProbeResult, Response, one_line};
 
 use super::{Failure, FailureClass, classify};
 use crate::runtime::Clock;
@@ -23,7 +23,7 @@ pub enum Exchange {
         truncated: bool,
     },
     /// The head came, and the body was cut off.
-    Cut {
+    Interrupted {
         /// Status code of the head.
         status: http::StatusCode,
         /// What went wrong.
@@ -38,21 +38,23 @@ pub enum Exchange {
 impl Exchange {
     /// As the pure part judges it.
     #[must_use]
-    pub fn into_answer(self) -> Answer {
+    pub fn into_answer(self) -> ProbeResult {
         match self {
-            Self::Complete { head, body, .. } => Answer::Response(Response {
+            Self::Complete { head, body, .. } => ProbeResult::Response(Response {
                 status: head.status.as_u16(),
                 http_1_1: head.version == http::Version::HTTP_11,
                 audit_id: head.headers.contains_key("audit-id"),
                 content_type: header(&head, &http::header::CONTENT_TYPE),
                 body: String::from_utf8_lossy(&body).into_owned(),
             }),
-            Self::Cut { failure, .. } | Self::Failed(failure) => match failure.class {
-                FailureClass::Timeout | FailureClass::Connection => Answer::NoConnection { detail: failure.detail },
-                FailureClass::Tls | FailureClass::TlsName => Answer::Tls { detail: failure.detail },
-                FailureClass::Credentials => Answer::NotSent { detail: failure.detail },
+            Self::Interrupted { failure, .. } | Self::Failed(failure) => match failure.class {
+                FailureClass::Timeout | FailureClass::Connection => {
+                    ProbeResult::NoConnection { detail: failure.detail }
+                }
+                FailureClass::Tls | FailureClass::TlsName => ProbeResult::Tls { detail: failure.detail },
+                FailureClass::Credentials => ProbeResult::NotSent { detail: failure.detail },
             },
-            Self::TimedOut(limit) => Answer::TimedOut { seconds: limit.as_secs() },
+            Self::TimedOut(limit) => ProbeResult::TimedOut { seconds: limit.as_secs() },
         }
     }
 }
@@ -84,7 +86,7 @@ pub async fn get(
     };
     match clock.timeout(limit, exchange(client, request, body_limit)).await {
         Ok(exchange) => exchange,
-        Err(late) => Exchange::TimedOut(late.limit),
+        Err(elapsed) => Exchange::TimedOut(elapsed.limit),
     }
 }
 
@@ -98,7 +100,7 @@ async fn exchange(client: &kube::Client, request: http::Request<Body>, body_limi
     while let Some(frame) = stream.frame().await {
         let frame = match frame {
             Ok(frame) => frame,
-            Err(error) => return Exchange::Cut { status: head.status, failure: classify(&error) },
+            Err(error) => return Exchange::Interrupted { status: head.status, failure: classify(&error) },
         };
         let Some(data) = frame.data_ref() else { continue };
         let room = body_limit - body.len();

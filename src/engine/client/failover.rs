@@ -19,8 +19,13 @@ pub struct Rotation(Arc<AtomicUsize>);
 
 impl Rotation {
     /// The way of the next request, of so many.
-    pub fn turn(&self, ways: usize) -> Turn {
-        Turn { current: Arc::clone(&self.0), way: self.0.load(Ordering::Relaxed), ways, answered: false }
+    pub fn start_attempt(&self, endpoints: usize) -> EndpointAttempt {
+        EndpointAttempt {
+            current: Arc::clone(&self.0),
+            position: self.0.load(Ordering::Relaxed),
+            endpoints,
+            responded: false,
+        }
     }
 }
 
@@ -28,32 +33,32 @@ impl Rotation {
 /// because its time is over.
 #[derive(Debug)]
 #[must_use]
-pub struct Turn {
+pub struct EndpointAttempt {
     current: Arc<AtomicUsize>,
-    way: usize,
-    ways: usize,
-    answered: bool,
+    position: usize,
+    endpoints: usize,
+    responded: bool,
 }
 
-impl Turn {
+impl EndpointAttempt {
     /// Index of the way; none where there is none.
     #[must_use]
-    pub const fn way(&self) -> Option<usize> {
-        self.way.checked_rem(self.ways)
+    pub const fn index(&self) -> Option<usize> {
+        self.position.checked_rem(self.endpoints)
     }
 
     /// An answer came. Taken as a whole, so that the request's future owns it from the beginning.
-    pub fn answered(mut self) {
-        self.answered = true;
+    pub fn mark_responded(mut self) {
+        self.responded = true;
     }
 }
 
-impl Drop for Turn {
+impl Drop for EndpointAttempt {
     fn drop(&mut self) {
-        if !self.answered {
+        if !self.responded {
             // Of many requests that fail on one way, one moves on.
-            let next = self.way.wrapping_add(1);
-            let _ = self.current.compare_exchange(self.way, next, Ordering::Relaxed, Ordering::Relaxed);
+            let next = self.position.wrapping_add(1);
+            let _ = self.current.compare_exchange(self.position, next, Ordering::Relaxed, Ordering::Relaxed);
         }
     }
 }
@@ -61,15 +66,15 @@ impl Drop for Turn {
 /// Requests through the way that answered last.
 #[derive(Clone)]
 pub struct Failover {
-    ways: Arc<Vec<kube::Client>>,
+    endpoints: Arc<Vec<kube::Client>>,
     rotation: Rotation,
 }
 
 impl Failover {
     /// A client that begins with the first way. Without any way every request fails.
     #[must_use]
-    pub fn client(ways: Vec<kube::Client>) -> kube::Client {
-        kube::Client::new(Self { ways: Arc::new(ways), rotation: Rotation::default() }, "default")
+    pub fn client(endpoints: Vec<kube::Client>) -> kube::Client {
+        kube::Client::new(Self { endpoints: Arc::new(endpoints), rotation: Rotation::default() }, "default")
     }
 }
 
@@ -83,12 +88,12 @@ impl Service<Request<Body>> for Failover {
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        let turn = self.rotation.turn(self.ways.len());
-        let client = turn.way().and_then(|way| self.ways.get(way)).cloned();
+        let attempt = self.rotation.start_attempt(self.endpoints.len());
+        let client = attempt.index().and_then(|index| self.endpoints.get(index)).cloned();
         Box::pin(async move {
             let client = client.ok_or("no way to the API is known")?;
             let response = client.send(request).await?;
-            turn.answered();
+            attempt.mark_responded();
             Ok(response)
         })
     }
@@ -98,7 +103,7 @@ impl Service<Request<Body>> for Failover {
 mod tests {
     use super::*;
 
-    fn way(name: &'static str, answers: bool) -> kube::Client {
+    fn endpoint(name: &'static str, answers: bool) -> kube::Client {
         let service = tower::service_fn(move |_: Request<Body>| async move {
             if answers {
                 Response::builder().header("way", name).body(Body::empty()).map_err(BoxError::from)
@@ -109,22 +114,22 @@ mod tests {
         kube::Client::new(service, "default")
     }
 
-    async fn ask(client: &kube::Client) -> Option<String> {
+    async fn responder(client: &kube::Client) -> Option<String> {
         let request = Request::get("/version").body(Body::empty()).expect("a request");
         let response = client.send(request).await.ok()?;
-        response.headers().get("way").and_then(|way| way.to_str().ok()).map(str::to_owned)
+        response.headers().get("way").and_then(|index| index.to_str().ok()).map(str::to_owned)
     }
 
     #[tokio::test]
-    async fn a_failed_request_fails_and_the_next_one_goes_another_way() {
-        let client = Failover::client(vec![way("a", false), way("b", true)]);
-        assert_eq!(ask(&client).await, None, "nothing is retried");
-        assert_eq!(ask(&client).await.as_deref(), Some("b"));
-        assert_eq!(ask(&client).await.as_deref(), Some("b"), "it stays where it works");
+    async fn fails_over_on_the_next_request() {
+        let client = Failover::client(vec![endpoint("a", false), endpoint("b", true)]);
+        assert_eq!(responder(&client).await, None, "nothing is retried");
+        assert_eq!(responder(&client).await.as_deref(), Some("b"));
+        assert_eq!(responder(&client).await.as_deref(), Some("b"), "it stays where it works");
     }
 
     #[tokio::test]
-    async fn without_a_way_every_request_fails() {
-        assert_eq!(ask(&Failover::client(vec![])).await, None);
+    async fn fails_without_endpoints() {
+        assert_eq!(responder(&Failover::client(vec![])).await, None);
     }
 }

@@ -42,7 +42,7 @@ impl HttpFetch {
 
 /// reqwest's own sentence says only that sending failed; refused, DNS or certificate is in its causes.
 fn with_cause(error: reqwest::Error) -> String {
-    crate::deliver::causes(&error.without_url())
+    crate::notify::causes(&error.without_url())
 }
 
 impl Fetch for HttpFetch {

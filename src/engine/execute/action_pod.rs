@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_acts_on_one_boot_only_and_is_bound_to_its_node() {
+    fn checks_the_boot_id_and_binds_to_the_node() {
         let action = PodAction { image: "busybox@sha256:00".into(), ..PodAction::default() };
         let pod = json!(manifest(&action, "maint-a", "worker2", "boot-1"));
         assert_eq!(pod["spec"]["nodeName"], "worker2");

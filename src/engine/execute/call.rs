@@ -21,7 +21,7 @@ const READ_RETRY_DELAY: Duration = Duration::from_secs(1);
 
 /// The media type of a body.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Form {
+pub enum BodyFormat {
     /// A whole object.
     Json,
     /// A merge patch (RFC 7386).
@@ -30,7 +30,7 @@ pub enum Form {
     Patch,
 }
 
-impl Form {
+impl BodyFormat {
     /// As `Content-Type` names it.
     #[must_use]
     pub const fn media_type(self) -> &'static str {
@@ -70,8 +70,8 @@ impl Reply {
         if (200..300).contains(&code) {
             return self.document.ok_or_else(|| WriteError::Server(format!("{code} without JSON")));
         }
-        let said = self.document.as_deref().and_then(message_of);
-        Err(WriteError::of_answer(code, said.unwrap_or(self.text)))
+        let message = self.document.as_deref().and_then(message_of);
+        Err(WriteError::from_response(code, message.unwrap_or(self.text)))
     }
 }
 
@@ -86,7 +86,7 @@ pub trait Calls: Send + Sync {
         &self,
         method: http::Method,
         path: &str,
-        form: Form,
+        form: BodyFormat,
         body: Option<Value>,
         limit: Duration,
     ) -> impl Future<Output = Result<Reply, WriteError>> + Send;
@@ -99,7 +99,7 @@ pub trait Calls: Send + Sync {
         &self,
         method: http::Method,
         path: &str,
-        form: Form,
+        form: BodyFormat,
         body: Value,
     ) -> impl Future<Output = Result<Arc<Value>, WriteError>> + Send {
         async move { self.exchange(method, path, form, Some(body), WRITE_LIMIT).await?.into_document() }
@@ -111,8 +111,8 @@ pub trait Calls: Send + Sync {
     /// The same; without an answer nothing can have happened, see [`WriteError::of_read`].
     fn read(&self, path: &str) -> impl Future<Output = Result<Arc<Value>, WriteError>> + Send {
         async move {
-            let read = self.exchange(http::Method::GET, path, Form::Json, None, WRITE_LIMIT).await;
-            read.and_then(Reply::into_document).map_err(WriteError::of_read)
+            let read = self.exchange(http::Method::GET, path, BodyFormat::Json, None, WRITE_LIMIT).await;
+            read.and_then(Reply::into_document).map_err(WriteError::for_read)
         }
     }
 }
@@ -137,7 +137,7 @@ impl Calls for KubeCalls {
         &self,
         method: http::Method,
         path: &str,
-        form: Form,
+        form: BodyFormat,
         body: Option<Value>,
         limit: Duration,
     ) -> Result<Reply, WriteError> {
@@ -154,7 +154,7 @@ pub async fn send(
     clock: &Clock,
     method: http::Method,
     path: &str,
-    form: Form,
+    form: BodyFormat,
     body: Option<&Value>,
 ) -> Result<Value, WriteError> {
     let reply = exchange(client, clock, (method, path), form, body, WRITE_LIMIT).await?;
@@ -165,7 +165,7 @@ async fn exchange(
     client: &kube::Client,
     clock: &Clock,
     (method, path): (http::Method, &str),
-    form: Form,
+    form: BodyFormat,
     body: Option<&Value>,
     limit: Duration,
 ) -> Result<Reply, WriteError> {
@@ -181,13 +181,13 @@ async fn exchange(
         }
         attempt().await
     };
-    clock.timeout(limit, attempts).await.map_err(|late| WriteError::TimedOut { limit: late.limit })?
+    clock.timeout(limit, attempts).await.map_err(|elapsed| WriteError::TimedOut { limit: elapsed.limit })?
 }
 
 async fn exchange_once(
     client: &kube::Client,
     (method, path): (&http::Method, &str),
-    form: Form,
+    form: BodyFormat,
     body: Option<&Value>,
 ) -> Result<Reply, WriteError> {
     let request = http::Request::builder()
@@ -268,13 +268,13 @@ mod tests {
                     testing::json(200, &json!({}))
                 }
             });
-            let result = send(&client, &env.clock, method.clone(), "/records", Form::Json, None).await;
+            let result = send(&client, &env.clock, method.clone(), "/records", BodyFormat::Json, None).await;
             assert_eq!(result.is_ok(), succeeds, "{method} after {rejections} rejections: {result:?}");
         }
     }
 
     #[test]
-    fn only_a_list_of_the_kind_is_a_list() {
+    fn accepts_only_lists_of_the_expected_kind() {
         let rows = [
             ("empty", json!({"kind": "AList", "metadata": {}, "items": []}), Ok((0, ""))),
             ("a page", json!({"kind": "AList", "metadata": {"continue": "t"}, "items": [1]}), Ok((1, "t"))),
@@ -283,11 +283,12 @@ mod tests {
             ("no items", json!({"kind": "AList"}), Err("200, but a AList without items")),
             ("odd items", json!({"kind": "AList", "items": {}}), Err("200, but a AList without items")),
         ];
-        for (row, page, wanted) in rows {
+        for (row, page, expected) in rows {
             let found = page_of(&page, "AList").map(|(items, next)| (items.len(), next.to_owned()));
-            let wanted =
-                wanted.map(|(count, next)| (count, next.to_owned())).map_err(|why| WriteError::Server(why.to_owned()));
-            assert_eq!(found, wanted, "{row}");
+            let expected = expected
+                .map(|(count, next)| (count, next.to_owned()))
+                .map_err(|why| WriteError::Server(why.to_owned()));
+            assert_eq!(found, expected, "{row}");
         }
     }
 
@@ -303,8 +304,8 @@ mod tests {
             ("other causes", json!({"message": no, "details": {"causes": [other]}}), Some(no)),
             ("no message", json!({"details": {"causes": []}}), None),
         ];
-        for (row, status, wanted) in rows {
-            assert_eq!(message_of(&status).as_deref(), wanted, "{row}");
+        for (row, status, expected) in rows {
+            assert_eq!(message_of(&status).as_deref(), expected, "{row}");
         }
     }
 }

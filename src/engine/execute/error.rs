@@ -73,7 +73,7 @@ impl WriteError {
 
     /// The same of a request that changes nothing.
     #[must_use]
-    pub fn of_read(self) -> Self {
+    pub fn for_read(self) -> Self {
         match self {
             Self::TimedOut { limit } => Self::NotRead(format!("no answer within {} s", limit.as_secs())),
             Self::Transport(why) => Self::NotRead(why),
@@ -83,7 +83,7 @@ impl WriteError {
 
     /// From an answer's code and message.
     #[must_use]
-    pub fn of_answer(code: u16, message: String) -> Self {
+    pub fn from_response(code: u16, message: String) -> Self {
         match code {
             401 | 403 => Self::Forbidden(message),
             404 => Self::NotFound(message),
@@ -102,7 +102,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn answers_are_told_apart() {
+    fn classifies_responses() {
         let rows = [
             (409, "the object has been modified", "conflict"),
             (404, "pods \"a\" not found", "not-found"),
@@ -118,7 +118,7 @@ mod tests {
             (422, "the server rejected our request", "invalid"),
         ];
         for (code, message, category) in rows {
-            assert_eq!(WriteError::of_answer(code, message.to_owned()).category(), category, "{code} {message}");
+            assert_eq!(WriteError::from_response(code, message.to_owned()).category(), category, "{code} {message}");
         }
     }
 }

@@ -32,7 +32,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_tests_what_was_read_and_changes_nothing_else() {
+    fn tests_the_previous_value_and_changes_only_the_lock() {
         let path = "/metadata/annotations/weave.works~1kured-node-lock";
         let rows = [
             (
@@ -54,7 +54,7 @@ mod tests {
                 json!([{"op": "test", "path": path, "value": "a"}, {"op": "remove", "path": path}]),
             ),
         ];
-        for (row, before, after, wanted) in rows {
+        for (row, before, after, expected) in rows {
             let set = SetLock {
                 namespace: "kube-system".into(),
                 name: "kured".into(),
@@ -63,7 +63,7 @@ mod tests {
                 after: after.map(str::to_owned),
                 why: LockChange::Take,
             };
-            assert_eq!(patch(&set), wanted, "{row}");
+            assert_eq!(patch(&set), expected, "{row}");
         }
     }
 }

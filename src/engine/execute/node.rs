@@ -2,35 +2,37 @@
 
 use jiff::Timestamp;
 use maint_core::api::{Time, names};
-use maint_core::plan::Act;
+use maint_core::plan::Effect;
 use serde_json::{Value, json};
 
 /// The merge patch of a node act; none for acts that are no node's.
-pub(super) fn patch(act: &Act) -> Option<Value> {
-    match act {
-        Act::Cordon { resource_version, owner, .. } => {
+pub(super) fn patch(effect: &Effect) -> Option<Value> {
+    match effect {
+        Effect::Cordon { resource_version, owner, .. } => {
             let owner = serde_json::to_string(owner).ok()?;
             Some(json!({
                 "metadata": {"resourceVersion": resource_version, "annotations": {names::ANNOTATION_OWNER: owner}},
                 "spec": {"unschedulable": true},
             }))
         }
-        Act::Uncordon { resource_version, .. } => Some(json!({
+        Effect::Uncordon { resource_version, .. } => Some(json!({
             "metadata": {"resourceVersion": resource_version, "annotations": {
                 names::ANNOTATION_OWNER: null, names::ANNOTATION_REBOOT_REQUESTED: null,
             }},
             "spec": {"unschedulable": null},
         })),
-        Act::DropOwner { resource_version, .. } => Some(json!({
+        Effect::DropOwner { resource_version, .. } => Some(json!({
             "metadata": {"resourceVersion": resource_version, "annotations": {names::ANNOTATION_OWNER: null}},
         })),
-        Act::MarkProven { resource_version, boot_id, at, .. } => Some(proven(resource_version, boot_id, *at)),
+        Effect::MarkVerified { resource_version, boot_id, at, .. } => {
+            Some(verified_patch(resource_version, boot_id, *at))
+        }
         _ => None,
     }
 }
 
 /// The merge patch that says that a boot was found good.
-pub(super) fn proven(resource_version: &str, boot_id: &str, at: Timestamp) -> Value {
+pub(super) fn verified_patch(resource_version: &str, boot_id: &str, at: Timestamp) -> Value {
     let proven = json!({"bootID": boot_id, "at": Time::from(at)}).to_string();
     json!({"metadata": {"resourceVersion": resource_version, "annotations": {names::ANNOTATION_PROVEN: proven}}})
 }
@@ -42,21 +44,21 @@ mod tests {
 
     #[test]
     fn cordon_and_owner_are_one_guarded_write() {
-        let act = Act::Cordon {
+        let effect = Effect::Cordon {
             node: "worker2".into(),
             resource_version: "7".into(),
             owner: Owner { maintenance: "u".into(), term: 3 },
         };
-        let body = patch(&act).expect("a node act");
+        let body = patch(&effect).expect("a node act");
         assert_eq!(body["metadata"]["resourceVersion"], "7");
         assert_eq!(body["metadata"]["annotations"]["maint.dev/owner"], r#"{"maintenance":"u","term":3}"#);
         assert_eq!(body["spec"]["unschedulable"], true);
     }
 
     #[test]
-    fn an_uncordon_takes_the_wish_with_it() {
-        let act = Act::Uncordon { node: "worker2".into(), resource_version: "8".into() };
-        let body = patch(&act).expect("a node act");
+    fn uncordon_removes_the_reboot_request() {
+        let effect = Effect::Uncordon { node: "worker2".into(), resource_version: "8".into() };
+        let body = patch(&effect).expect("a node act");
         assert!(body["spec"]["unschedulable"].is_null());
         assert!(body["metadata"]["annotations"]["maint.dev/reboot-requested"].is_null());
     }

@@ -3,11 +3,11 @@
 use std::future::Future;
 
 use maint_core::api::record::{Maintenance, MaintenanceStatus};
-use maint_core::drain::{Answer, Eviction};
-use maint_core::plan::Act;
+use maint_core::drain::{Eviction, EvictionResponse};
+use maint_core::plan::Effect;
 
-use super::{Seen, StateWrite, WriteError};
-use crate::lead::LeaseGuard;
+use super::{PodPresence, StateWrite, WriteError};
+use crate::leader::LeaseGuard;
 
 /// Writes that change nodes, pods, the status of records and what the leader remembers.
 pub trait Fenced: Send + Sync {
@@ -41,8 +41,8 @@ pub trait Fenced: Send + Sync {
         guard: &LeaseGuard,
         node: &str,
         eviction: &Eviction,
-        seen: Seen,
-    ) -> impl Future<Output = Result<Answer, WriteError>> + Send;
+        presence: PodPresence,
+    ) -> impl Future<Output = Result<EvictionResponse, WriteError>> + Send;
 
     /// Does one act, but for evictions, which have answers of their own.
     ///
@@ -52,6 +52,6 @@ pub trait Fenced: Send + Sync {
         &self,
         guard: &LeaseGuard,
         record: &Maintenance,
-        act: &Act,
+        effect: &Effect,
     ) -> impl Future<Output = Result<(), WriteError>> + Send;
 }

@@ -18,8 +18,8 @@ pub(crate) fn manifest(settings: &Settings, of: &Preflight, name: &str, node: &s
     let (mut pod, script) = match of {
         Preflight::ActionPod => (action_pod::manifest(&settings.action.pod, name, node, ""), FIND_COMMAND),
         Preflight::Sentinel(path) => {
-            let asked = sentinel_pod::Asked { name, node, path, mark: "", wanted_on: None };
-            (sentinel_pod::manifest(&settings.kured.sentinel, &asked), CHECK_DIRECTORY)
+            let request = sentinel_pod::SentinelRequest { name, node, path, mark: "", wanted_on: None };
+            (sentinel_pod::manifest(&settings.kured.sentinel, &request), CHECK_DIRECTORY)
         }
     };
     pod.metadata.labels.get_or_insert_default().insert("maint.dev/action".into(), "preflight".into());
@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_differs_from_the_action_pod_only_in_its_script() {
+    fn differs_from_the_action_pod_only_in_its_script() {
         let settings = Settings::default();
         let mut preflight = json!(manifest(&settings, &Preflight::ActionPod, "a", "worker2"));
         let mut action = json!(action_pod::manifest(&settings.action.pod, "a", "worker2", ""));
@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[test]
-    fn the_command_is_looked_up_and_never_run() {
+    fn finds_the_command_without_running_it() {
         let in_place = r#"shift 8; "$@""#;
         let rows = [
             (in_place, "false", true),

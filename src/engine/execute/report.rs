@@ -5,12 +5,12 @@ use std::sync::Arc;
 use futures_util::future::BoxFuture;
 use http::Method;
 use maint_core::api::record::{MaintenanceReport, MaintenanceReportStatus};
-use maint_core::monitor::Proof;
+use maint_core::monitor::VerifiedBoot;
 use serde::Deserialize as _;
 use serde_json::{Value, json};
 
-use super::{Calls, Form, KubeCalls, WRITE_LIMIT, WriteError, name_in, node, page_of};
-use crate::lead::LeaseGuard;
+use super::{BodyFormat, Calls, KubeCalls, WRITE_LIMIT, WriteError, name_in, node, page_of};
+use crate::leader::LeaseGuard;
 use crate::runtime::Clock;
 
 /// Path of the reports.
@@ -57,7 +57,11 @@ pub trait Reports: Send + Sync {
     ) -> BoxFuture<'a, Result<(), WriteError>>;
 
     /// Writes on a node that a post-check found its boot good, guarded by the node's resourceVersion.
-    fn prove<'a>(&'a self, guard: &'a LeaseGuard, proof: &'a Proof) -> BoxFuture<'a, Result<(), WriteError>>;
+    fn mark_verified<'a>(
+        &'a self,
+        guard: &'a LeaseGuard,
+        verification: &'a VerifiedBoot,
+    ) -> BoxFuture<'a, Result<(), WriteError>>;
 }
 
 /// Reports through calls to the API: those of a kube client, or of whatever answers alike.
@@ -70,14 +74,14 @@ impl KubeReports {
     /// A port. The client must not retry by itself.
     #[must_use]
     pub const fn new(client: kube::Client, clock: Clock) -> Self {
-        Self::through(KubeCalls::new(client, clock))
+        Self::with_calls(KubeCalls::new(client, clock))
     }
 }
 
 impl<C> KubeReports<C> {
     /// A port through these calls.
     #[must_use]
-    pub const fn through(calls: C) -> Self {
+    pub const fn with_calls(calls: C) -> Self {
         Self { calls }
     }
 }
@@ -88,7 +92,7 @@ impl<C: Calls> KubeReports<C> {
         guard: &LeaseGuard,
         method: Method,
         path: &str,
-        form: Form,
+        form: BodyFormat,
         body: Value,
     ) -> Result<Arc<Value>, WriteError> {
         guard.check(WRITE_LIMIT).map_err(|error| WriteError::NotLeading(error.to_string()))?;
@@ -103,8 +107,8 @@ impl<C: Calls> KubeReports<C> {
         report: &MaintenanceReport,
     ) -> Result<MaintenanceReport, WriteError> {
         let body = serde_json::to_value(report).map_err(|error| WriteError::Invalid(error.to_string()))?;
-        let answer = self.call(guard, method, path, Form::Json, body).await?;
-        MaintenanceReport::deserialize(&*answer).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
+        let response = self.call(guard, method, path, BodyFormat::Json, body).await?;
+        MaintenanceReport::deserialize(&*response).map_err(|error| WriteError::Server(format!("odd answer: {error}")))
     }
 
     /// All reports, and why others cannot be understood.
@@ -112,7 +116,7 @@ impl<C: Calls> KubeReports<C> {
     /// # Errors
     /// If they could not be read.
     pub async fn all(&self) -> Result<(Vec<MaintenanceReport>, Vec<String>), WriteError> {
-        let (mut reports, mut odd) = (Vec::new(), Vec::new());
+        let (mut reports, mut malformed) = (Vec::new(), Vec::new());
         let mut next = String::new();
         for _ in 0..MAX_PAGES {
             let path = format!("{REPORTS}?limit={PAGE}{next}");
@@ -121,7 +125,7 @@ impl<C: Calls> KubeReports<C> {
             for item in items {
                 match MaintenanceReport::deserialize(item) {
                     Ok(report) => reports.push(report),
-                    Err(error) => odd.push(format!("MaintenanceReport {}: {error}", name_in(item))),
+                    Err(error) => malformed.push(format!("MaintenanceReport {}: {error}", name_in(item))),
                 }
             }
             if token.is_empty() {
@@ -129,12 +133,12 @@ impl<C: Calls> KubeReports<C> {
             }
             next = format!("&continue={token}");
         }
-        Ok((reports, odd))
+        Ok((reports, malformed))
     }
 
-    async fn pages(&self) -> Result<Vec<MaintenanceReport>, WriteError> {
-        let (reports, odd) = self.all().await?;
-        for why in odd {
+    async fn list_valid(&self) -> Result<Vec<MaintenanceReport>, WriteError> {
+        let (reports, malformed) = self.all().await?;
+        for why in malformed {
             tracing::error!(why, "left out a report that cannot be understood");
         }
         Ok(reports)
@@ -143,7 +147,7 @@ impl<C: Calls> KubeReports<C> {
 
 impl<C: Calls> Reports for KubeReports<C> {
     fn list(&self) -> BoxFuture<'_, Result<Vec<MaintenanceReport>, WriteError>> {
-        Box::pin(self.pages())
+        Box::pin(self.list_valid())
     }
 
     fn create<'a>(
@@ -180,15 +184,19 @@ impl<C: Calls> Reports for KubeReports<C> {
         Box::pin(async move {
             let path = format!("{REPORTS}/{}", report.metadata.name.as_deref().unwrap_or_default());
             let body = json!({"preconditions": {"uid": report.metadata.uid}});
-            self.call(guard, Method::DELETE, &path, Form::Json, body).await.map(drop)
+            self.call(guard, Method::DELETE, &path, BodyFormat::Json, body).await.map(drop)
         })
     }
 
-    fn prove<'a>(&'a self, guard: &'a LeaseGuard, proof: &'a Proof) -> BoxFuture<'a, Result<(), WriteError>> {
+    fn mark_verified<'a>(
+        &'a self,
+        guard: &'a LeaseGuard,
+        verification: &'a VerifiedBoot,
+    ) -> BoxFuture<'a, Result<(), WriteError>> {
         Box::pin(async move {
-            let path = format!("/api/v1/nodes/{}?fieldManager=maint", proof.node);
-            let body = node::proven(&proof.resource_version, &proof.boot_id, proof.at);
-            self.call(guard, Method::PATCH, &path, Form::Merge, body).await.map(drop)
+            let path = format!("/api/v1/nodes/{}?fieldManager=maint", verification.node);
+            let body = node::verified_patch(&verification.resource_version, &verification.boot_id, verification.at);
+            self.call(guard, Method::PATCH, &path, BodyFormat::Merge, body).await.map(drop)
         })
     }
 }

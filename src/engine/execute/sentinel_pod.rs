@@ -9,7 +9,7 @@ use maint_core::config::SentinelPod;
 use super::pod;
 
 /// Makes the file where there is none, on the boot that it was asked for only. The file says whose it is.
-const MAKE: &str = r#"now="$(cat /proc/sys/kernel/random/boot_id)"
+const CREATE: &str = r#"now="$(cat /proc/sys/kernel/random/boot_id)"
 if [ "$now" != "$EXPECTED_BOOT_ID" ]; then
   echo "boot $now is not $EXPECTED_BOOT_ID: nothing to do"
   exit 0
@@ -35,10 +35,10 @@ fi"#;
 /// Seconds after which the kubelet ends the pod.
 const DEADLINE_SECONDS: i64 = 120;
 /// Where the file's folder is in the pod.
-const FOLDER: &str = "/sentinel";
+const MOUNT_PATH: &str = "/sentinel";
 
 /// One of the two pods.
-pub(super) struct Asked<'a> {
+pub(super) struct SentinelRequest<'a> {
     /// Its name.
     pub(super) name: &'a str,
     /// The node.
@@ -52,14 +52,14 @@ pub(super) struct Asked<'a> {
 }
 
 /// The pod. It is bound to the node by name: the node is cordoned, the scheduler would not place it.
-pub(super) fn manifest(settings: &SentinelPod, asked: &Asked<'_>) -> Pod {
-    let (folder, file) = asked.path.rsplit_once('/').unwrap_or_default();
+pub(super) fn manifest(settings: &SentinelPod, request: &SentinelRequest<'_>) -> Pod {
+    let (folder, file) = request.path.rsplit_once('/').unwrap_or_default();
     let folder = if folder.is_empty() { "/" } else { folder };
-    let script = if asked.wanted_on.is_some() { MAKE } else { REMOVE };
-    let metadata = pod::metadata(&settings.namespace, asked.name, ("maint.dev/action", "sentinel"));
-    let file = format!("{FOLDER}/{file}");
-    let env = [("FILE", &*file), ("MARK", asked.mark), ("EXPECTED_BOOT_ID", asked.wanted_on.unwrap_or_default())];
-    let mount = VolumeMount { name: "folder".into(), mount_path: FOLDER.into(), ..VolumeMount::default() };
+    let script = if request.wanted_on.is_some() { CREATE } else { REMOVE };
+    let metadata = pod::metadata(&settings.namespace, request.name, ("maint.dev/action", "sentinel"));
+    let file = format!("{MOUNT_PATH}/{file}");
+    let env = [("FILE", &*file), ("MARK", request.mark), ("EXPECTED_BOOT_ID", request.wanted_on.unwrap_or_default())];
+    let mount = VolumeMount { name: "folder".into(), mount_path: MOUNT_PATH.into(), ..VolumeMount::default() };
     let container = Container {
         security_context: Some(SecurityContext { privileged: Some(false), run_as_user: Some(0), ..pod::restricted() }),
         volume_mounts: Some(vec![mount]),
@@ -72,7 +72,7 @@ pub(super) fn manifest(settings: &SentinelPod, asked: &Asked<'_>) -> Pod {
         volumes: Some(vec![Volume { name: "folder".into(), host_path, ..Volume::default() }]),
         ..PodSpec::default()
     };
-    pod::on_node(asked.node, metadata, container, spec)
+    pod::on_node(request.node, metadata, container, spec)
 }
 
 #[cfg(test)]
@@ -84,15 +84,15 @@ mod tests {
 
     use super::*;
 
-    fn asked(wanted_on: Option<&str>) -> Asked<'_> {
+    fn sample_request(wanted_on: Option<&str>) -> SentinelRequest<'_> {
         let (name, node, path) = ("maint-a-sentinel", "worker2", "/var/run/reboot-required");
-        Asked { name, node, path, mark: "maint u-1", wanted_on }
+        SentinelRequest { name, node, path, mark: "maint u-1", wanted_on }
     }
 
     #[test]
-    fn it_has_one_folder_of_its_node_and_no_privilege() {
+    fn mounts_one_host_directory_without_privileges() {
         let settings = SentinelPod { image: "busybox@sha256:00".into(), ..SentinelPod::default() };
-        let pod = json!(manifest(&settings, &asked(Some("boot-1"))));
+        let pod = json!(manifest(&settings, &sample_request(Some("boot-1"))));
         assert_eq!(pod["spec"]["nodeName"], "worker2");
         assert_eq!(pod["metadata"]["namespace"], "maint-actions");
         assert_eq!(pod["spec"]["volumes"][0]["hostPath"]["path"], "/var/run");
@@ -110,31 +110,31 @@ mod tests {
             .envs([("FILE", file.as_os_str()), ("MARK", "maint u-1".as_ref()), ("EXPECTED_BOOT_ID", boot.as_ref())])
             .output()
             .expect("a shell");
-        let said = String::from_utf8_lossy(&output.stdout).replace(&file.display().to_string(), "FILE");
-        (output.status.success(), said.trim().to_owned())
+        let stdout = String::from_utf8_lossy(&output.stdout).replace(&file.display().to_string(), "FILE");
+        (output.status.success(), stdout.trim().to_owned())
     }
 
     #[test]
-    fn the_scripts_touch_nothing_that_is_not_ours() {
+    fn scripts_leave_foreign_files_unchanged() {
         let boot = "boot-1";
         let folder = std::env::temp_dir().join(format!("maint-sentinel-{}", std::process::id()));
         std::fs::create_dir_all(&folder).expect("a folder");
         let file = folder.join("reboot-required");
-        let says = || std::fs::read_to_string(&file).unwrap_or_default();
+        let content = || std::fs::read_to_string(&file).unwrap_or_default();
         let nowhere = folder.join("no/such/folder");
 
-        let (fine, said) = run(MAKE, &file, "another");
-        assert!(fine && said.ends_with("nothing to do") && !file.exists(), "{said}");
-        assert_eq!(run(MAKE, &file, boot), (true, "made FILE".to_owned()));
-        assert_eq!(says(), "maint u-1\n");
-        assert_eq!(run(MAKE, &file, boot), (true, "FILE was there: left as it is".to_owned()));
+        let (succeeded, stdout) = run(CREATE, &file, "another");
+        assert!(succeeded && stdout.ends_with("nothing to do") && !file.exists(), "{stdout}");
+        assert_eq!(run(CREATE, &file, boot), (true, "made FILE".to_owned()));
+        assert_eq!(content(), "maint u-1\n");
+        assert_eq!(run(CREATE, &file, boot), (true, "FILE was there: left as it is".to_owned()));
         assert_eq!(run(REMOVE, &file, ""), (true, "removed FILE".to_owned()));
         assert_eq!(run(REMOVE, &file, ""), (true, "FILE is gone".to_owned()));
-        assert_eq!(run(MAKE, &nowhere, boot), (false, "FILE could not be made".to_owned()));
+        assert_eq!(run(CREATE, &nowhere, boot), (false, "FILE could not be made".to_owned()));
         std::fs::write(&file, "*** System restart required ***\n").expect("written");
-        assert_eq!(run(MAKE, &file, boot), (true, "FILE was there: left as it is".to_owned()));
+        assert_eq!(run(CREATE, &file, boot), (true, "FILE was there: left as it is".to_owned()));
         assert_eq!(run(REMOVE, &file, ""), (true, "FILE is not ours: left as it is".to_owned()));
-        assert_eq!(says(), "*** System restart required ***\n");
+        assert_eq!(content(), "*** System restart required ***\n");
         std::fs::remove_dir_all(&folder).expect("removed");
     }
 }

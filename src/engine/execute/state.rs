@@ -31,15 +31,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_write_names_what_it_changes_and_what_it_was_decided_on() {
+    fn patches_changed_keys_or_creates_the_object() {
         let mut write = StateWrite {
             resource_version: Some("7".into()),
             data: BTreeMap::from([(names::STATE_TERM_KEY, "3".to_owned())]),
         };
         assert_eq!(body(&write, "maint"), json!({"metadata": {"resourceVersion": "7"}, "data": {"term": "3"}}));
         write.resource_version = None;
-        let whole = body(&write, "maint");
-        assert_eq!((&whole["kind"], &whole["metadata"]["name"]), (&json!("ConfigMap"), &json!("maint-state")));
-        assert_eq!(whole["metadata"]["namespace"], "maint");
+        let created = body(&write, "maint");
+        assert_eq!((&created["kind"], &created["metadata"]["name"]), (&json!("ConfigMap"), &json!("maint-state")));
+        assert_eq!(created["metadata"]["namespace"], "maint");
     }
 }

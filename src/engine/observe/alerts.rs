@@ -13,16 +13,16 @@ const LIMIT: Duration = Duration::from_secs(10);
 
 /// Asks who is configured; without anybody nothing is asked.
 pub(super) async fn read(fetch: &impl Fetch, clock: &Clock, settings: &Settings) -> Listed<Alert> {
-    let Some((who, url)) = settings.alerts.asked() else { return Observation::NotAsked };
+    let Some((server, url)) = settings.alerts.endpoint() else { return Observation::NotAsked };
     let at = clock.now();
     let failed = |kind, why: String| {
-        let detail = format!("{who} could not be asked: {why}");
+        let detail = format!("{server} could not be asked: {why}");
         Observation::Failed { kind, detail, at }
     };
     match clock.timeout(LIMIT, fetch.get(&url)).await {
-        Ok(Ok((status, body))) => Alert::answer(who, status, &body, at),
+        Ok(Ok((status, body))) => Alert::parse_response(server, status, &body, at),
         Ok(Err(why)) => failed(FailureKind::Transport, why),
-        Err(late) => failed(FailureKind::Timeout, late.to_string()),
+        Err(elapsed) => failed(FailureKind::Timeout, elapsed.to_string()),
     }
 }
 
@@ -49,7 +49,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn who_is_configured_is_asked_once_and_in_time() {
+    async fn queries_the_configured_server_once_with_a_timeout() {
         let list = || Some(Ok((200, br#"[{"labels":{"alertname":"A"}}]"#.to_vec())));
         let alertmanager = Alerts { alertmanager: "http://a:9093/".to_owned(), ..Alerts::default() };
         let prometheus = Alerts { prometheus: "http://p:9090".to_owned(), ..Alerts::default() };
@@ -62,7 +62,7 @@ mod tests {
             ("refuses", alertmanager.clone(), Some(Err("refused".to_owned())), vec![in_a], "transport"),
             ("hangs", alertmanager, None, vec![in_a], "timeout"),
         ];
-        for (row, alerts, answer, urls, wanted) in rows {
+        for (row, alerts, answer, urls, expected) in rows {
             let (env, _owner) = env();
             let script = Script(answer, Mutex::default());
             let settings = Settings { alerts, ..Settings::default() };
@@ -74,7 +74,7 @@ mod tests {
             };
             assert_eq!(
                 (got.as_str(), script.1.into_inner().expect("not poisoned")),
-                (wanted, urls.iter().map(ToString::to_string).collect()),
+                (expected, urls.iter().map(ToString::to_string).collect()),
                 "{row}"
             );
         }

@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use maint_core::matrix::classify::{self, Answer};
+use maint_core::matrix::classify::{self, ProbeResult};
 use maint_core::matrix::{ApiServer, Readiness};
 
-use super::expected::{Expected, Origin};
+use super::expected::{ExpectedServer, Origin};
 use crate::client::{ClientError, FALLBACK_SERVER_NAME, get};
-use crate::ports::{Asked, Probes, Question, Servers};
+use crate::ports::{ProbeReply, ProbeRequest, Probes, Servers};
 use crate::runtime::Clock;
 
 /// Limit of the question.
@@ -32,27 +32,31 @@ impl<C> std::fmt::Debug for ServerClient<C> {
 }
 
 /// Asks all of them at once. The order stays.
-pub async fn ask_all<S: Servers>(servers: &S, clock: &Clock, expected: Vec<Expected>) -> Vec<ServerClient<S::Client>> {
-    join_all(expected.into_iter().map(|expected| ask(servers, clock, expected))).await
+pub async fn check_servers<S: Servers>(
+    servers: &S,
+    clock: &Clock,
+    expected: Vec<ExpectedServer>,
+) -> Vec<ServerClient<S::Client>> {
+    join_all(expected.into_iter().map(|expected| check_server(servers, clock, expected))).await
 }
 
 /// Asks a server again through its client, where it has one.
-pub(crate) async fn ask_again<C: Probes>(clock: &Clock, asked: &ServerClient<C>) -> Readiness {
-    match &asked.client {
-        Some(client) => classify::readiness(&client.ask(clock, Question::Readyz).await.answer),
-        None => asked.server.readiness.clone(),
+pub(crate) async fn recheck_server<C: Probes>(clock: &Clock, checked: &ServerClient<C>) -> Readiness {
+    match &checked.client {
+        Some(client) => classify::readiness(&client.probe(clock, ProbeRequest::Readyz).await.answer),
+        None => checked.server.readiness.clone(),
     }
 }
 
-async fn ask<S: Servers>(servers: &S, clock: &Clock, expected: Expected) -> ServerClient<S::Client> {
-    let Expected { name, node, address, origin } = expected;
+async fn check_server<S: Servers>(servers: &S, clock: &Clock, expected: ExpectedServer) -> ServerClient<S::Client> {
+    let ExpectedServer { name, node, address, origin } = expected;
     let (readiness, client) = match (&address, &origin) {
         (_, Origin::MalformedNode { problem }) => {
             let detail = format!("whether it runs an API server is not known: {problem}");
             (Readiness::Unknown { detail }, None)
         }
         (None, _) => (Readiness::Unknown { detail: "its Node has no InternalIP".to_owned() }, None),
-        (Some(address), _) => at_address(servers, clock, address).await,
+        (Some(address), _) => check_address(servers, clock, address).await,
     };
     let readiness = match (readiness, origin) {
         (Readiness::Unreachable { detail }, Origin::KnownGood) => Readiness::Unreachable {
@@ -67,12 +71,12 @@ async fn ask<S: Servers>(servers: &S, clock: &Clock, expected: Expected) -> Serv
 
 /// Asks at the address; where the certificate is good but does not name the address, once more for the name that
 /// every API server's certificate has. Verification is never switched off.
-async fn at_address<S: Servers>(servers: &S, clock: &Clock, address: &str) -> (Readiness, Option<S::Client>) {
+async fn check_address<S: Servers>(servers: &S, clock: &Clock, address: &str) -> (Readiness, Option<S::Client>) {
     let first = match servers.client(address, None) {
         Ok(client) => client,
         Err(error) => return (no_client(&error), None),
     };
-    let Asked { answer, wrong_name } = first.ask(clock, Question::Readyz).await;
+    let ProbeReply { answer, wrong_name } = first.probe(clock, ProbeRequest::Readyz).await;
     if !wrong_name {
         return (classify::readiness(&answer), Some(first));
     }
@@ -80,10 +84,10 @@ async fn at_address<S: Servers>(servers: &S, clock: &Clock, address: &str) -> (R
         Ok(client) => client,
         Err(error) => return (no_client(&error), None),
     };
-    let named = second.ask(clock, Question::Readyz).await.answer;
+    let named = second.probe(clock, ProbeRequest::Readyz).await.answer;
     match named {
         // The first error tells more: it names the certificate's names.
-        Answer::Tls { .. } => (classify::readiness(&answer), Some(first)),
+        ProbeResult::Tls { .. } => (classify::readiness(&answer), Some(first)),
         named => (classify::readiness(&named), Some(second)),
     }
 }
@@ -93,6 +97,6 @@ fn no_client(error: &ClientError) -> Readiness {
 }
 
 /// Asks an API server whether it is ready.
-pub(crate) async fn readyz(client: &kube::Client, clock: &Clock) -> Asked {
+pub(crate) async fn readyz(client: &kube::Client, clock: &Clock) -> ProbeReply {
     get(client, clock, "/readyz?verbose", &[], READYZ_LIMIT, READYZ_BYTES).await.into()
 }

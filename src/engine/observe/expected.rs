@@ -10,7 +10,7 @@ use maint_core::state::parse_api_servers;
 
 /// An API server that should be there.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Expected {
+pub struct ExpectedServer {
     /// The node's name where it is known, else its name in the settings, else the address.
     pub name: String,
     /// The node it runs on, if known.
@@ -43,7 +43,7 @@ pub enum Origin {
 ///
 /// # Errors
 /// If nodes or the last known good set could not be read, or nothing but the EndpointSlice names a server.
-pub fn expected(facts: &Facts, settings: &Settings) -> Result<Vec<Expected>, (FailureKind, String)> {
+pub fn expected(facts: &Facts, settings: &Settings) -> Result<Vec<ExpectedServer>, (FailureKind, String)> {
     let nodes = match &facts.nodes {
         Observation::Known { value, .. } => value,
         Observation::Failed { kind, detail, .. } => return Err((*kind, format!("nodes could not be read: {detail}"))),
@@ -51,7 +51,7 @@ pub fn expected(facts: &Facts, settings: &Settings) -> Result<Vec<Expected>, (Fa
             return Err((FailureKind::Server, "nodes were not read".to_owned()));
         }
     };
-    let mut found = Set { settings, nodes, servers: Vec::new() };
+    let mut found = ServerSet { settings, nodes, servers: Vec::new() };
     found.add_settings();
     found.add_labelled();
     found.add_known_good(&facts.config_maps)?;
@@ -89,13 +89,13 @@ pub(super) fn node_names(facts: &Facts) -> Vec<String> {
     found
 }
 
-struct Set<'a> {
+struct ServerSet<'a> {
     settings: &'a Settings,
     nodes: &'a [Item<Node>],
-    servers: Vec<Expected>,
+    servers: Vec<ExpectedServer>,
 }
 
-impl Set<'_> {
+impl ServerSet<'_> {
     fn good_nodes(&self) -> impl Iterator<Item = &Node> {
         self.nodes.iter().filter_map(|item| match item {
             Item::Good(node) => Some(node),
@@ -125,7 +125,7 @@ impl Set<'_> {
         for (name, address) in &self.settings.control_plane.api_servers {
             let named = self.good_nodes().any(|node| node.metadata.name == *name).then(|| name.clone());
             let node = named.or_else(|| self.node_of(address));
-            self.servers.push(Expected {
+            self.servers.push(ExpectedServer {
                 name: name.clone(),
                 node,
                 address: Some(address.clone()),
@@ -138,7 +138,7 @@ impl Set<'_> {
         for item in self.nodes {
             let server = match item {
                 Item::Good(node) if !node.is_control_plane() => continue,
-                Item::Good(node) => Expected {
+                Item::Good(node) => ExpectedServer {
                     name: node.metadata.name.clone(),
                     node: Some(node.metadata.name.clone()),
                     address: node.internal_ips.first().map(|ip| self.at_port(ip)),
@@ -147,7 +147,7 @@ impl Set<'_> {
                 Item::Malformed(malformed) => {
                     let name = malformed.object.strip_prefix("Node ").unwrap_or(&malformed.object).to_owned();
                     let origin = Origin::MalformedNode { problem: malformed.to_string() };
-                    Expected { node: Some(name.clone()), name, address: None, origin }
+                    ExpectedServer { node: Some(name.clone()), name, address: None, origin }
                 }
             };
             if !self.has(&server.name, server.address.as_deref().unwrap_or_default()) {
@@ -181,7 +181,7 @@ impl Set<'_> {
             for (name, address) in known {
                 if !self.has(&name, &address) {
                     let node = self.node_of(&address);
-                    self.servers.push(Expected { name, node, address: Some(address), origin: Origin::KnownGood });
+                    self.servers.push(ExpectedServer { name, node, address: Some(address), origin: Origin::KnownGood });
                 }
             }
         }
@@ -189,12 +189,12 @@ impl Set<'_> {
     }
 
     fn add_slices(&mut self, facts: &Facts) {
-        let ours = facts.endpoint_slices.good().filter(|slice| {
+        let slices = facts.endpoint_slices.good().filter(|slice| {
             slice.metadata.namespace == "default"
                 && slice.metadata.labels.get(names::LABEL_SERVICE_NAME).is_some_and(|service| service == "kubernetes")
         });
         let mut addresses: Vec<String> =
-            ours.flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses).cloned().collect();
+            slices.flat_map(|slice| &slice.endpoints).flat_map(|endpoint| &endpoint.addresses).cloned().collect();
         addresses.sort();
         for ip in addresses {
             let node = self.node_of(&ip);
@@ -202,7 +202,7 @@ impl Set<'_> {
             // A node with two families is asked at one address; its other one is no further server.
             let name = node.clone().unwrap_or_else(|| address.clone());
             if !self.has(&name, &address) {
-                self.servers.push(Expected { name, node, address: Some(address), origin: Origin::EndpointSlice });
+                self.servers.push(ExpectedServer { name, node, address: Some(address), origin: Origin::EndpointSlice });
             }
         }
     }

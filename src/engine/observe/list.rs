@@ -24,7 +24,7 @@ const WAIT: Duration = Duration::from_secs(1);
 
 /// The node that a reading is about.
 #[derive(Clone, Copy, Default)]
-pub(super) struct About<'a> {
+pub(super) struct NodeFilter<'a> {
     /// The node whose objects are wanted where a row asks for one.
     pub(super) target: Option<&'a str>,
     /// Of nodes only this one is read.
@@ -33,11 +33,11 @@ pub(super) struct About<'a> {
 
 /// One source to be read.
 #[derive(Clone, Copy)]
-pub(super) struct Row<'a> {
+pub(super) struct ListRequest<'a> {
     /// Its row of the table.
     pub(super) spec: &'a SourceSpec,
     /// The node.
-    pub(super) about: About<'a>,
+    pub(super) filter: NodeFilter<'a>,
 }
 
 /// Reads a source.
@@ -45,15 +45,15 @@ pub(super) async fn read<S: Source>(
     reader: &impl Reader,
     clock: &Clock,
     settings: &Settings,
-    row: Row<'_>,
+    listing: ListRequest<'_>,
 ) -> Listed<S> {
     let at = clock.now();
     let limit = Duration::from_secs(SOURCE_SECONDS);
-    match clock.timeout(limit, all_namespaces(reader, clock, settings, row)).await {
+    match clock.timeout(limit, all_namespaces(reader, clock, settings, listing)).await {
         Ok(Ok(value)) => Observation::Known { value, at },
         Ok(Err(failure)) => failure.observation(at),
-        Err(late) => {
-            let detail = format!("listing {}: {late}", row.spec.resource);
+        Err(elapsed) => {
+            let detail = format!("listing {}: {elapsed}", listing.spec.resource);
             Observation::Failed { kind: FailureKind::Timeout, detail, at }
         }
     }
@@ -87,8 +87,8 @@ pub(super) async fn read_selected<S: Source>(
     match clock.timeout(Duration::from_secs(SOURCE_SECONDS), all).await {
         Ok(Ok(value)) => Observation::Known { value, at },
         Ok(Err(failure)) => failure.observation(at),
-        Err(late) => {
-            let detail = format!("listing {}: {late}", spec.resource);
+        Err(elapsed) => {
+            let detail = format!("listing {}: {elapsed}", spec.resource);
             Observation::Failed { kind: FailureKind::Timeout, detail, at }
         }
     }
@@ -154,13 +154,13 @@ async fn all_namespaces<S: Source>(
     reader: &impl Reader,
     clock: &Clock,
     settings: &Settings,
-    row: Row<'_>,
+    listing: ListRequest<'_>,
 ) -> Result<Vec<Item<S>>, Failure> {
     let mut items = Vec::new();
-    let spec = row.spec;
+    let spec = listing.spec;
     let on_target = matches!(spec.namespaces, Namespaces::OnTarget);
-    let is_node = spec.id == SourceId::Nodes && row.about.this_node_only;
-    let selector = match row.about.target {
+    let is_node = spec.id == SourceId::Nodes && listing.filter.this_node_only;
+    let selector = match listing.filter.target {
         Some(node) if on_target => Some(format!("spec.nodeName={node}")),
         Some(node) if is_node => Some(format!("metadata.name={node}")),
         _ if matches!(spec.namespaces, Namespaces::Unscheduled) => {

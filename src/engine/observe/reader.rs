@@ -19,7 +19,7 @@ pub const PAGE_LIMIT: Duration = Duration::from_secs(15);
 /// Largest page that is taken, in bytes: 500 Nodes of 60 kB with room to spare.
 const PAGE_BYTES: usize = 64 * 1024 * 1024;
 /// How much of an answer that is not understood is shown, in bytes.
-const SHOWN_BYTES: usize = 200;
+const EXCERPT_BYTES: usize = 200;
 
 /// Lists through one client.
 #[derive(Clone)]
@@ -50,7 +50,7 @@ impl Reader for KubeReader {
                 Err(ReadError::Server(format!("a page of more than {} MiB", PAGE_BYTES / 1024 / 1024)))
             }
             Exchange::Complete { head, body, .. } => page(request, head.status.as_u16(), &body),
-            Exchange::Cut { status, failure } => {
+            Exchange::Interrupted { status, failure } => {
                 Err(ReadError::Transport(format!("HTTP {}, then cut off: {}", status.as_u16(), failure.detail)))
             }
             Exchange::Failed(failure) => Err(match failure.class {
@@ -133,7 +133,7 @@ fn page<S: Source>(request: &PageRequest<'_>, status: u16, body: &[u8]) -> Resul
         return list(request, body);
     }
     let object = serde_json::from_slice::<Status>(body).ok().filter(|status| status.kind == "Status");
-    let text = object.as_ref().map_or_else(|| shown(body), |status| one_line(&status.message));
+    let text = object.as_ref().map_or_else(|| excerpt(body), |status| one_line(&status.message));
     let text = format!("HTTP {status}: {text}");
     Err(match status {
         401 | 403 => ReadError::Forbidden(text),
@@ -159,12 +159,12 @@ fn is_absent(spec: &SourceSpec, object: Option<&Status>, body: &[u8]) -> bool {
 }
 
 fn list<S: Source>(request: &PageRequest<'_>, body: &[u8]) -> Result<Page<S>, ReadError> {
-    let no_list = |why: String| ReadError::Server(format!("HTTP 200, but {why}: {}", shown(body)));
+    let no_list = |why: String| ReadError::Server(format!("HTTP 200, but {why}: {}", excerpt(body)));
     let document: ListDocument<'_> =
         serde_json::from_slice(body).map_err(|error| no_list(format!("no list ({})", one_line(&error.to_string()))))?;
-    let wanted = format!("{}List", request.spec.kind);
-    if document.kind != wanted {
-        return Err(no_list(format!("a {} instead of a {wanted}", one_line(&document.kind))));
+    let expected = format!("{}List", request.spec.kind);
+    if document.kind != expected {
+        return Err(no_list(format!("a {} instead of a {expected}", one_line(&document.kind))));
     }
     Ok(Page {
         items: document.items.unwrap_or_default().iter().map(|raw| decode(raw)).collect(),
@@ -173,9 +173,9 @@ fn list<S: Source>(request: &PageRequest<'_>, body: &[u8]) -> Result<Page<S>, Re
 }
 
 /// The beginning of an answer, escaped for a terminal.
-fn shown(body: &[u8]) -> String {
-    let beginning = body.get(..SHOWN_BYTES).unwrap_or(body);
-    let dots = if body.len() > SHOWN_BYTES { "..." } else { "" };
+fn excerpt(body: &[u8]) -> String {
+    let beginning = body.get(..EXCERPT_BYTES).unwrap_or(body);
+    let dots = if body.len() > EXCERPT_BYTES { "..." } else { "" };
     format!("`{}`{dots}", String::from_utf8_lossy(beginning).trim_end().escape_debug())
 }
 

@@ -14,23 +14,23 @@ use crate::ports::{Page, PageRequest, ReadError};
 use crate::testing::{FakeServers, env, healthy, refused};
 
 /// One scripted answer: objects and the next token, or an error; `None` is silence.
-type Answer = Option<Result<(Vec<Value>, Option<&'static str>), ReadError>>;
+type ScriptedResponse = Option<Result<(Vec<Value>, Option<&'static str>), ReadError>>;
 
 /// Answers from a script by `resource namespace`, and notes what was asked.
 #[derive(Default)]
 struct Script {
-    answers: Mutex<BTreeMap<String, VecDeque<Answer>>>,
-    asked: Mutex<Vec<String>>,
+    responses: Mutex<BTreeMap<String, VecDeque<ScriptedResponse>>>,
+    requests: Mutex<Vec<String>>,
 }
 
 impl Script {
-    fn with(self, key: &str, answers: impl IntoIterator<Item = Answer>) -> Self {
-        self.answers.lock().expect("not poisoned").insert(key.to_owned(), answers.into_iter().collect());
+    fn with(self, key: &str, responses: impl IntoIterator<Item = ScriptedResponse>) -> Self {
+        self.responses.lock().expect("not poisoned").insert(key.to_owned(), responses.into_iter().collect());
         self
     }
 
-    fn asked(&self, part: &str) -> usize {
-        self.asked.lock().expect("not poisoned").iter().filter(|asked| asked.contains(part)).count()
+    fn request_count(&self, part: &str) -> usize {
+        self.requests.lock().expect("not poisoned").iter().filter(|request| request.contains(part)).count()
     }
 }
 
@@ -38,16 +38,16 @@ impl Reader for Script {
     async fn list_page<S: Source>(&self, request: &PageRequest<'_>) -> Result<Page<S>, ReadError> {
         let key = format!("{} {}", request.spec.resource, request.namespace.unwrap_or("-"));
         let token = request.continue_token.unwrap_or("first");
-        self.asked.lock().expect("not poisoned").push(format!("{key} {token}"));
-        let answer = self.answers.lock().expect("not poisoned").get_mut(&key).map(|queue| match queue.len() {
+        self.requests.lock().expect("not poisoned").push(format!("{key} {token}"));
+        let response = self.responses.lock().expect("not poisoned").get_mut(&key).map(|queue| match queue.len() {
             // The last answer is given again and again.
             1 => queue.front().cloned().expect("one"),
             _ => queue.pop_front().expect("some"),
         });
-        match answer {
+        match response {
             None => Ok(Page { items: Vec::new(), continue_token: None }),
             Some(None) => std::future::pending().await,
-            Some(Some(answer)) => answer.map(|(items, token)| Page {
+            Some(Some(response)) => response.map(|(items, token)| Page {
                 items: items.iter().map(S::item).collect(),
                 continue_token: token.map(str::to_owned),
             }),
@@ -55,11 +55,11 @@ impl Reader for Script {
     }
 }
 
-fn page(items: &[Value], token: Option<&'static str>) -> Answer {
+fn page(items: &[Value], token: Option<&'static str>) -> ScriptedResponse {
     Some(Ok((items.to_vec(), token)))
 }
 
-fn fail(error: ReadError) -> Answer {
+fn fail(error: ReadError) -> ScriptedResponse {
     Some(Err(error))
 }
 
@@ -87,7 +87,7 @@ fn observer(script: Script, servers: FakeServers, clock: Clock) -> Observer<Scri
 }
 
 fn wanted(sources: &[SourceId]) -> Wanted {
-    Wanted { sources: sources.iter().copied().collect(), target: None, every_pair: false }
+    Wanted { sources: sources.iter().copied().collect(), target: None, all_paths: false }
 }
 
 async fn nodes_of(script: Script) -> (Listed<Node>, Script) {
@@ -109,7 +109,7 @@ fn failed<T: std::fmt::Debug>(observation: &Observation<T>) -> (FailureKind, &st
 }
 
 #[tokio::test(start_paused = true)]
-async fn pages_are_put_together_and_bad_objects_kept() {
+async fn joins_pages_and_keeps_malformed_objects() {
     let script = Script::default().with(
         "nodes -",
         [page(&[node("a", None), json!({"metadata": {"name": "bad"}})], Some("t1")), page(&[node("c", None)], None)],
@@ -117,11 +117,11 @@ async fn pages_are_put_together_and_bad_objects_kept() {
     let (nodes, script) = nodes_of(script).await;
     assert_eq!(names(&nodes), ["a", "c"]);
     assert_eq!(nodes.known().map(Vec::len), Some(3), "the malformed one is there");
-    assert_eq!((script.asked("nodes - first"), script.asked("nodes - t1")), (1, 1));
+    assert_eq!((script.request_count("nodes - first"), script.request_count("nodes - t1")), (1, 1));
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_expired_list_is_begun_again_once() {
+async fn restarts_an_expired_list_once() {
     let expired = || fail(ReadError::Expired("too old".to_owned()));
     let script = Script::default().with(
         "nodes -",
@@ -138,24 +138,24 @@ async fn an_expired_list_is_begun_again_once() {
     let twice = [page(&[], Some("t1")), expired(), page(&[], Some("t2")), expired()];
     let (nodes, script) = nodes_of(Script::default().with("nodes -", twice)).await;
     assert_eq!(failed(&nodes).0, FailureKind::Partial);
-    assert_eq!(script.asked("nodes"), 4, "no third attempt");
+    assert_eq!(script.request_count("nodes"), 4, "no third attempt");
 
     let (nodes, script) = nodes_of(Script::default().with("nodes -", [expired()])).await;
     assert_eq!(
         failed(&nodes),
         (FailureKind::Server, "listing nodes: the list changed too much while it was read: too old")
     );
-    assert_eq!(script.asked("nodes"), 1, "without a token there is nothing to begin again");
+    assert_eq!(script.request_count("nodes"), 1, "without a token there is nothing to begin again");
 }
 
 #[tokio::test(start_paused = true)]
-async fn storage_that_starts_is_waited_for_but_not_for_ever() {
+async fn limits_retries_while_storage_initializes() {
     let starting = || fail(ReadError::Starting("starting".to_owned()));
-    let answers = [starting(), starting(), page(&[node("a", None)], None)];
-    assert_eq!(names(&nodes_of(Script::default().with("nodes -", answers)).await.0), ["a"]);
+    let responses = [starting(), starting(), page(&[node("a", None)], None)];
+    assert_eq!(names(&nodes_of(Script::default().with("nodes -", responses)).await.0), ["a"]);
 
     let (nodes, script) = nodes_of(Script::default().with("nodes -", [starting()])).await;
-    assert_eq!((failed(&nodes), script.asked("nodes")), ((FailureKind::Server, "listing nodes: starting"), 4));
+    assert_eq!((failed(&nodes), script.request_count("nodes")), ((FailureKind::Server, "listing nodes: starting"), 4));
 }
 
 #[tokio::test(start_paused = true)]
@@ -179,8 +179,8 @@ async fn failures_keep_their_kind() {
         ("silence", vec![None], FailureKind::Timeout, "listing nodes: no answer within 60 s"),
         ("transport", vec![fail(ReadError::Transport("reset".into()))], FailureKind::Transport, "reset"),
     ];
-    for (row, answers, kind, part) in rows {
-        let (nodes, _) = nodes_of(Script::default().with("nodes -", answers)).await;
+    for (row, responses, kind, part) in rows {
+        let (nodes, _) = nodes_of(Script::default().with("nodes -", responses)).await;
         let (found, detail) = failed(&nodes);
         assert!(found == kind && detail.contains(part), "{row}: {found}: {detail}");
     }
@@ -189,7 +189,7 @@ async fn failures_keep_their_kind() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_failing_source_stops_no_other_and_what_is_not_wanted_is_not_asked() {
+async fn reads_only_wanted_sources_and_isolates_failures() {
     let script = Script::default()
         .with(
             "leases kube-node-lease",
@@ -199,7 +199,7 @@ async fn one_failing_source_stops_no_other_and_what_is_not_wanted_is_not_asked()
         .with("volumes longhorn-system", [None])
         .with("settings longhorn-system", [page(&[setting("node-drain-policy")], None)]);
     let (env, _owner) = env();
-    let begun = env.clock.now();
+    let started = env.clock.now();
     let observer = observer(script, FakeServers::default(), env.clock.clone());
     let sources = [SourceId::Leases, SourceId::LonghornVolumes, SourceId::LonghornSettings];
     let facts = observer.observe(&wanted(&sources)).await;
@@ -207,9 +207,9 @@ async fn one_failing_source_stops_no_other_and_what_is_not_wanted_is_not_asked()
     assert_eq!((kind, detail), (FailureKind::Partial, "listing leases in kube-system: timeout after 1 objects: late"));
     assert_eq!(failed::<Vec<Item<longhorn::Volume>>>(&facts.longhorn_volumes).0, FailureKind::Timeout);
     assert_eq!(facts.longhorn_settings.known().map(Vec::len), Some(1));
-    assert_eq!(facts.longhorn_settings.at(), Some(begun), "the instant before the first request");
+    assert_eq!(facts.longhorn_settings.at(), Some(started), "the instant before the first request");
     assert!(matches!(facts.nodes, Observation::NotAsked) && matches!(facts.matrix, Observation::NotAsked));
-    assert_eq!(observer.reader.asked("nodes"), 0);
+    assert_eq!(observer.reader.request_count("nodes"), 0);
 }
 
 #[tokio::test(start_paused = true)]
@@ -222,12 +222,12 @@ async fn every_source_of_the_table_is_read() {
     let sources: Vec<SourceId> = maint_core::facts::SOURCES.iter().map(|spec| spec.id).collect();
     let _ = observer.observe(&wanted(&sources)).await;
     for spec in maint_core::facts::SOURCES {
-        assert!(observer.reader.asked(&format!("{} ", spec.resource)) >= 1, "{} is not read", spec.id);
+        assert!(observer.reader.request_count(&format!("{} ", spec.resource)) >= 1, "{} is not read", spec.id);
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn servers_and_matrix_are_asked_at_their_own_addresses() {
+async fn probes_each_api_server_at_its_own_address() {
     let servers = [node("s1", Some("10.0.0.1")), node("s2", Some("10.0.0.2")), node("w1", None)];
     let script = Script::default().with("nodes -", [page(&servers, None)]);
     let fakes = FakeServers::default().with("10.0.0.1:6443", healthy).with("10.0.0.2:6443", |_| refused());
@@ -247,11 +247,11 @@ async fn servers_and_matrix_are_asked_at_their_own_addresses() {
     assert_eq!(verdict("s2", "w1"), Some(CellVerdict::ServerDown));
     assert!(matrix.cell("s1", "s1").is_some_and(|cell| cell.diagonal));
     assert_eq!(fakes.count("10.0.0.2:6443 /api"), 0, "a dead server is not asked for kubelets");
-    assert_eq!(observer.reader.asked("nodes"), 1, "a quick sweep leaves the nodes fresh");
+    assert_eq!(observer.reader.request_count("nodes"), 1, "a quick sweep leaves the nodes fresh");
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_nodes_nothing_is_known_of_servers() {
+async fn servers_and_matrix_fail_when_nodes_are_unreadable() {
     let script = Script::default().with("nodes -", [fail(ReadError::Forbidden("HTTP 403".to_owned()))]);
     let (env, _owner) = env();
     let observer = observer(script, FakeServers::default(), env.clock.clone());
@@ -299,28 +299,28 @@ async fn kureds_pods_are_listed_where_its_daemon_sets_are() {
     let names: Vec<&str> = facts.kured_pods.good().map(|pod| pod.metadata.name.as_str()).collect();
     assert_eq!(names, ["a", "b"], "one that two selectors find is one");
     assert!(facts.kured_pods.known().is_some_and(|all| all.len() > 2), "what cannot be understood is kept");
-    assert_eq!(observer.reader.asked("pods other"), 0);
-    assert_eq!(observer.reader.asked("pods -"), 0, "never all pods of the cluster");
+    assert_eq!(observer.reader.request_count("pods other"), 0);
+    assert_eq!(observer.reader.request_count("pods -"), 0, "never all pods of the cluster");
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_its_daemon_sets_kureds_pods_are_not_known() {
+async fn kured_pods_are_unknown_without_daemon_sets() {
     let odd = json!({"metadata": {"name": "odd", "namespace": "a"}});
-    let rows: [(&str, Answer, Option<&str>); 3] = [
+    let rows: [(&str, ScriptedResponse, Option<&str>); 3] = [
         ("no kured", page(&[], None), None),
         ("refused", fail(ReadError::Forbidden("403".into())), Some("could not be read: listing daemonsets: 403")),
         ("one that cannot be understood", page(&[odd], None), Some("it may be kured's")),
     ];
-    for (row, answer, wanted_detail) in rows {
+    for (row, response, wanted_detail) in rows {
         let (env, _owner) = env();
-        let script = Script::default().with("daemonsets -", [answer]);
+        let script = Script::default().with("daemonsets -", [response]);
         let observer = observer(script, FakeServers::default(), env.clock.clone());
         let facts = observer.observe(&wanted(&[SourceId::KuredPods])).await;
         match wanted_detail {
             None => assert_eq!(facts.kured_pods.known().map(Vec::len), Some(0), "{row}"),
             Some(part) => assert!(failed(&facts.kured_pods).1.contains(part), "{row}: {:?}", facts.kured_pods),
         }
-        assert_eq!(observer.reader.asked("pods"), 0, "{row}");
+        assert_eq!(observer.reader.request_count("pods"), 0, "{row}");
     }
 }
 
@@ -338,7 +338,7 @@ async fn network_agents_are_listed_where_their_daemon_sets_are() {
         agent("kube-flannel", "kube-flannel-ds", json!({"app": "flannel", "k8s-app": "flannel"})),
         agent("logging", "shipper", json!({"app": "shipper"})),
     ];
-    let rows: [(&str, Answer, Result<&[&str], &str>); 3] = [
+    let rows: [(&str, ScriptedResponse, Result<&[&str], &str>); 3] = [
         ("two plug-ins", page(&daemon_sets, None), Ok(&["a", "b"])),
         ("none", page(&daemon_sets[2..], None), Ok(&[])),
         (
@@ -347,9 +347,9 @@ async fn network_agents_are_listed_where_their_daemon_sets_are() {
             Err("pods are could not be read: listing daemonsets: 403"),
         ),
     ];
-    for (row, answer, wanted_pods) in rows {
+    for (row, response, wanted_pods) in rows {
         let script = Script::default()
-            .with("daemonsets -", [answer])
+            .with("daemonsets -", [response])
             .with("pods kube-system", [page(&[kured_pod("kube-system", "a")], None)])
             .with("pods kube-flannel", [page(&[kured_pod("kube-flannel", "b")], None)]);
         let (env, _owner) = env();
@@ -367,30 +367,30 @@ async fn network_agents_are_listed_where_their_daemon_sets_are() {
                 assert!(kind == FailureKind::Forbidden && detail.contains(part), "{row}: {detail}");
             }
         }
-        assert_eq!(observer.reader.asked("pods logging") + observer.reader.asked("pods -"), 0, "{row}");
+        assert_eq!(observer.reader.request_count("pods logging") + observer.reader.request_count("pods -"), 0, "{row}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_pods_of_databases_are_listed_only_where_there_is_one() {
+async fn lists_cnpg_pods_only_if_a_cluster_exists() {
     let cluster = json!({"metadata": {"name": "pg", "namespace": "db"}, "spec": {"instances": 1}, "status": {}});
-    let rows: [(&str, Answer, usize); 4] = [
+    let rows: [(&str, ScriptedResponse, usize); 4] = [
         ("a cluster", page(&[cluster], None), 1),
         ("one that cannot be understood", page(&[json!({"metadata": {"name": "odd"}})], None), 1),
         ("no cluster", page(&[], None), 0),
         ("not installed", fail(ReadError::Absent), 0),
     ];
-    for (row, answer, lists) in rows {
+    for (row, response, lists) in rows {
         let (env, _owner) = env();
         let observer =
-            observer(Script::default().with("clusters -", [answer]), FakeServers::default(), env.clock.clone());
+            observer(Script::default().with("clusters -", [response]), FakeServers::default(), env.clock.clone());
         let _ = observer.observe(&wanted(&[SourceId::CnpgPods])).await;
-        assert_eq!(observer.reader.asked("pods "), lists, "{row}");
+        assert_eq!(observer.reader.request_count("pods "), lists, "{row}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_custom_gate_is_one_request_at_its_own_moments() {
+async fn a_custom_gate_sends_one_request_at_its_moments() {
     let text = "[[custom]]\nid = 'custom-a'\n[custom.cel]\napi_version = 'a.example/v1'\nkind = 'Thing'\n\
                 resource = 'things'\nexpression = 'object.value == \"x\"'";
     let settings = Arc::new(Settings::parse(text, "f").expect("settings"));
@@ -402,13 +402,13 @@ async fn a_custom_gate_is_one_request_at_its_own_moments() {
         (fail(ReadError::Forbidden("HTTP 403".to_owned())), "kind: Forbidden"),
         (None, "kind: Timeout"),
     ];
-    for (answer, told) in rows {
+    for (response, expected) in rows {
         let (env, _owner) = env();
-        let script = Script::default().with("things -", [answer]);
+        let script = Script::default().with("things -", [response]);
         let observer = Observer::new(script, FakeServers::default(), Arc::clone(&settings), env.clock.clone());
         assert!(observer.observe(&wanted(&[SourceId::CustomAtSettle])).await.custom.is_empty());
-        let answers = format!("{:?}", observer.observe(&wanted(&[SourceId::CustomAtStart])).await.custom);
-        assert!(answers.contains(told), "{told}: {answers}");
-        assert_eq!(observer.reader.asked(""), 1, "{told}");
+        let responses = format!("{:?}", observer.observe(&wanted(&[SourceId::CustomAtStart])).await.custom);
+        assert!(responses.contains(expected), "{expected}: {responses}");
+        assert_eq!(observer.reader.request_count(""), 1, "{expected}");
     }
 }

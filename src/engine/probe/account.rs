@@ -16,7 +16,7 @@ use tokio::sync::Mutex;
 use tower::BoxError;
 
 use crate::client::{Access, ClientError, NoToken};
-use crate::execute::{Form, send};
+use crate::execute::{BodyFormat, send};
 use crate::ports::Servers;
 use crate::runtime::{Clock, Instant};
 
@@ -24,11 +24,11 @@ use crate::runtime::{Clock, Instant};
 const LIFETIME_SECONDS: u64 = 600;
 /// Limit of one TokenRequest. It is shorter than the question whether a server is ready, so that a missing token is
 /// never taken for a silent server.
-const LIMIT: Duration = Duration::from_secs(3);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(3);
 /// How long a failure is told again before another request is sent.
-const PAUSE: Duration = Duration::from_secs(5);
+const RETRY_DELAY: Duration = Duration::from_secs(5);
 /// A token is not used in its last seconds: a probe may take some.
-const MARGIN: Duration = Duration::from_secs(30);
+const EXPIRY_MARGIN: Duration = Duration::from_secs(30);
 
 /// Whose credentials probes have.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
@@ -98,7 +98,7 @@ fn with_token(client: kube::Client, token: &Arc<AccountToken>) -> kube::Client {
             request.headers_mut().insert(AUTHORIZATION, bearer.clone());
             let response = client.send(request).await?;
             if response.status() == StatusCode::UNAUTHORIZED {
-                token.forget(&bearer).await;
+                token.invalidate(&bearer).await;
             }
             Ok::<_, BoxError>(response)
         }
@@ -113,11 +113,11 @@ struct AccountToken {
     account: String,
     path: String,
     /// Held during a request: of many probes one asks.
-    known: Mutex<Known>,
+    cache: Mutex<TokenCache>,
 }
 
 #[derive(Default)]
-struct Known {
+struct TokenCache {
     token: Option<Token>,
     failed: Option<(NoToken, Instant)>,
 }
@@ -125,13 +125,13 @@ struct Known {
 struct Token {
     /// Marked as sensitive, so no `Debug` shows it.
     bearer: HeaderValue,
-    asked_at: Instant,
+    requested_at: Instant,
     lifetime: Duration,
 }
 
 impl Token {
     fn is_younger_than(&self, age: Duration, now: Instant) -> bool {
-        now.duration_since(self.asked_at) < age
+        now.duration_since(self.requested_at) < age
     }
 }
 
@@ -144,65 +144,69 @@ impl std::fmt::Debug for AccountToken {
 impl AccountToken {
     fn new(client: kube::Client, clock: Clock, namespace: &str, account: &str) -> Self {
         let path = format!("/api/v1/namespaces/{namespace}/serviceaccounts/{account}/token");
-        Self { client, clock, account: format!("{namespace}/{account}"), path, known: Mutex::default() }
+        Self { client, clock, account: format!("{namespace}/{account}"), path, cache: Mutex::default() }
     }
 
     /// `Bearer ...`, asked for anew after half of its lifetime. While that fails the old one serves to its end.
     async fn bearer(&self) -> Result<HeaderValue, NoToken> {
-        let mut known = self.known.lock().await;
+        let mut cache = self.cache.lock().await;
         let now = self.clock.instant();
-        if let Some(token) = known.token.as_ref().filter(|token| token.is_younger_than(token.lifetime / 2, now)) {
+        if let Some(token) = cache.token.as_ref().filter(|token| token.is_younger_than(token.lifetime / 2, now)) {
             return Ok(token.bearer.clone());
         }
-        let rests = known.failed.as_ref().is_some_and(|(_, since)| now.duration_since(*since) < PAUSE);
-        if !rests {
-            match self.ask(now).await {
+        let backing_off = cache.failed.as_ref().is_some_and(|(_, since)| now.duration_since(*since) < RETRY_DELAY);
+        if !backing_off {
+            match self.request_token(now).await {
                 Ok(token) => {
                     let bearer = token.bearer.clone();
-                    *known = Known { token: Some(token), failed: None };
+                    *cache = TokenCache { token: Some(token), failed: None };
                     return Ok(bearer);
                 }
-                Err(error) => known.failed = Some((error, self.clock.instant())),
+                Err(error) => cache.failed = Some((error, self.clock.instant())),
             }
         }
-        let usable = |token: &&Token| token.is_younger_than(token.lifetime.saturating_sub(MARGIN), now);
-        match (known.token.as_ref().filter(usable), &known.failed) {
+        let usable = |token: &&Token| token.is_younger_than(token.lifetime.saturating_sub(EXPIRY_MARGIN), now);
+        match (cache.token.as_ref().filter(usable), &cache.failed) {
             (Some(token), _) => Ok(token.bearer.clone()),
             (None, Some((error, _))) => Err(error.clone()),
-            (None, None) => Err(self.no("it was not asked for")),
+            (None, None) => Err(self.no_token("it was not asked for")),
         }
     }
 
     /// Drops a token that an API server did not take, unless it is so new that asking again would not help.
-    async fn forget(&self, bearer: &HeaderValue) {
-        let mut known = self.known.lock().await;
+    async fn invalidate(&self, bearer: &HeaderValue) {
+        let mut cache = self.cache.lock().await;
         let now = self.clock.instant();
-        if known.token.as_ref().is_some_and(|token| token.bearer == *bearer && !token.is_younger_than(MARGIN, now)) {
-            known.token = None;
+        if cache
+            .token
+            .as_ref()
+            .is_some_and(|token| token.bearer == *bearer && !token.is_younger_than(EXPIRY_MARGIN, now))
+        {
+            cache.token = None;
         }
     }
 
-    async fn ask(&self, now: Instant) -> Result<Token, NoToken> {
+    async fn request_token(&self, now: Instant) -> Result<Token, NoToken> {
         let body = json!({
             "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
             "spec": {"expirationSeconds": LIFETIME_SECONDS},
         });
-        let asked = send(&self.client, &self.clock, Method::POST, &self.path, Form::Json, Some(&body));
-        let answer = match self.clock.timeout(LIMIT, asked).await {
-            Ok(answer) => answer.map_err(|error| self.no(&error.to_string()))?,
-            Err(late) => return Err(self.no(&late.to_string())),
+        let request = send(&self.client, &self.clock, Method::POST, &self.path, BodyFormat::Json, Some(&body));
+        let response = match self.clock.timeout(REQUEST_TIMEOUT, request).await {
+            Ok(response) => response.map_err(|error| self.no_token(&error.to_string()))?,
+            Err(timeout) => return Err(self.no_token(&timeout.to_string())),
         };
-        let token = answer.pointer("/status/token").and_then(Value::as_str).filter(|token| !token.is_empty());
-        let token = token.ok_or_else(|| self.no("the answer has no status.token"))?;
+        let token = response.pointer("/status/token").and_then(Value::as_str).filter(|token| !token.is_empty());
+        let token = token.ok_or_else(|| self.no_token("the answer has no status.token"))?;
         let mut bearer = HeaderValue::try_from(format!("Bearer {token}"))
-            .map_err(|_| self.no("the answer's token does not fit into a header"))?;
+            .map_err(|_| self.no_token("the answer's token does not fit into a header"))?;
         bearer.set_sensitive(true);
         // What was granted; the server may shorten it.
-        let granted = answer.pointer("/spec/expirationSeconds").and_then(Value::as_u64).unwrap_or(LIFETIME_SECONDS);
-        Ok(Token { bearer, asked_at: now, lifetime: Duration::from_secs(granted) })
+        let granted = response.pointer("/spec/expirationSeconds").and_then(Value::as_u64).unwrap_or(LIFETIME_SECONDS);
+        Ok(Token { bearer, requested_at: now, lifetime: Duration::from_secs(granted) })
     }
 
-    fn no(&self, why: &str) -> NoToken {
+    fn no_token(&self, why: &str) -> NoToken {
         NoToken { account: self.account.clone(), why: one_line(why) }
     }
 }

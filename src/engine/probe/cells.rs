@@ -3,7 +3,7 @@
 /// The pairs of row and column to ask, rows first. All of them if the question is about no single node or the matrix
 /// has at most `full_limit` cells; else the target's column, and its row if it is a server itself.
 #[must_use]
-pub fn chosen(
+pub fn select_cells(
     server_nodes: &[Option<&str>],
     nodes: &[&str],
     target: Option<&str>,
@@ -26,7 +26,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_large_matrix_is_asked_around_the_target_only() {
+    fn probes_a_large_matrix_only_around_the_target() {
         let servers = [Some("a"), Some("b"), None];
         let nodes = ["a", "b", "c"];
         let rows = [
@@ -37,8 +37,8 @@ mod tests {
             ("an unknown target", Some("x"), 8, 0),
         ];
         for (row, target, limit, count) in rows {
-            assert_eq!(chosen(&servers, &nodes, target, limit).len(), count, "{row}");
+            assert_eq!(select_cells(&servers, &nodes, target, limit).len(), count, "{row}");
         }
-        assert_eq!(chosen(&servers, &nodes, Some("b"), 0), [(0, 1), (1, 0), (1, 1), (1, 2), (2, 1)]);
+        assert_eq!(select_cells(&servers, &nodes, Some("b"), 0), [(0, 1), (1, 0), (1, 1), (1, 2), (2, 1)]);
     }
 }

@@ -2,34 +2,34 @@
 
 use jiff::Timestamp;
 use maint_core::matrix::Cell;
-use maint_core::matrix::classify::Answer;
+use maint_core::matrix::classify::ProbeResult;
 
 pub(super) enum Outcome {
     /// The answers; health is asked only where the fresh dial is whole.
-    Answers { dial: Answer, health: Option<Answer> },
+    Proxy { dial: ProbeResult, health: Option<ProbeResult> },
     /// The answer of probe `pod-log`.
-    Log(Answer),
+    Log(ProbeResult),
     /// Its answer to an earlier sweep, or why there is none yet.
-    Paced { answer: Answer, asked_at: Option<Timestamp> },
+    RateLimited { answer: ProbeResult, probed_at: Option<Timestamp> },
     /// The cell rests after a time-out: its last verdict stands.
-    Resting(Cell),
+    Backoff(Cell),
 }
 
 impl Outcome {
     /// The last answer that this very sweep got; there is a second one only after a good first.
-    fn answer(&self) -> Option<&Answer> {
+    fn last_response(&self) -> Option<&ProbeResult> {
         match self {
-            Self::Answers { dial, health } => health.as_ref().or(Some(dial)),
+            Self::Proxy { dial, health } => health.as_ref().or(Some(dial)),
             Self::Log(answer) => Some(answer),
-            Self::Paced { .. } | Self::Resting(_) => None,
+            Self::RateLimited { .. } | Self::Backoff(_) => None,
         }
     }
 
     pub(super) fn timed_out(&self) -> bool {
-        matches!(self.answer(), Some(Answer::TimedOut { .. }))
+        matches!(self.last_response(), Some(ProbeResult::TimedOut { .. }))
     }
 
-    pub(super) fn got_no_answer(&self) -> bool {
-        self.timed_out() || matches!(self.answer(), Some(Answer::NoConnection { .. }))
+    pub(super) fn got_no_response(&self) -> bool {
+        self.timed_out() || matches!(self.last_response(), Some(ProbeResult::NoConnection { .. }))
     }
 }

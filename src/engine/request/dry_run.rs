@@ -8,7 +8,7 @@ use maint_core::plan::Preflight;
 use serde_json::json;
 
 use super::Requests;
-use crate::execute::{Calls, Form, WriteError, preflight_pod};
+use crate::execute::{BodyFormat, Calls, WriteError, preflight_pod};
 
 /// How the API server words a denial by RBAC, as opposed to one by admission.
 const DENIED_BY_RBAC: &str = "cannot create resource";
@@ -19,7 +19,7 @@ impl<C: Calls> Requests<C> {
         match self.try_dry_run(settings, pod, node).await {
             Ok(result) => result,
             Err(WriteError::Forbidden(_)) => DryRun::NotPermitted,
-            Err(error) => DryRun::Failed(error.of_read().to_string()),
+            Err(error) => DryRun::Failed(error.for_read().to_string()),
         }
     }
 
@@ -30,7 +30,7 @@ impl<C: Calls> Requests<C> {
             |message: &str| service.as_ref().is_some_and(|user| message.contains(&format!("\"{user}\"")));
         let path = format!("/api/v1/namespaces/{namespace}/pods?dryRun=All");
         let manifest = preflight_pod::manifest(settings, pod, "maint-doctor", node);
-        if let Err(error) = self.call(Method::POST, &path, Form::Json, json!(manifest)).await {
+        if let Err(error) = self.call(Method::POST, &path, BodyFormat::Json, json!(manifest)).await {
             let applies = error.rejection().filter(|why| !why.contains(DENIED_BY_RBAC) || is_about_service(why));
             return applies.map(|why| DryRun::Rejected(why.to_owned())).ok_or(error);
         }
@@ -60,6 +60,6 @@ impl<C: Calls> Requests<C> {
             "resourceAttributes": {"namespace": namespace, "verb": "create", "resource": "pods"},
         }});
         let path = "/apis/authorization.k8s.io/v1/subjectaccessreviews";
-        Ok(self.call(Method::POST, path, Form::Json, review).await?["status"]["allowed"] == true)
+        Ok(self.call(Method::POST, path, BodyFormat::Json, review).await?["status"]["allowed"] == true)
     }
 }

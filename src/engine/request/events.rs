@@ -10,7 +10,7 @@ use maint_core::report::events::{EventNote, Subject};
 use serde_json::{Value, json};
 
 use super::Requests;
-use crate::execute::{Calls, Form, WriteError};
+use crate::execute::{BodyFormat, Calls, WriteError};
 
 /// Longest `reportingInstance` (ReportingInstanceLengthLimit of Kubernetes).
 const MAX_INSTANCE: usize = 128;
@@ -20,18 +20,18 @@ impl<C: Calls> Requests<C> {
     ///
     /// # Errors
     /// See [`WriteError`].
-    pub async fn tell(&self, note: &EventNote, instance: &str) -> Result<(), WriteError> {
+    pub async fn post_event(&self, note: &EventNote, instance: &str) -> Result<(), WriteError> {
         let base = format!("/apis/events.k8s.io/v1/namespaces/{}/events", note.namespace());
         if let Some(series) = series(note, self.clock.now()) {
             let path = format!("{base}/{}?fieldManager=maint", note.name);
-            match self.call(Method::PATCH, &path, Form::Merge, json!({"series": series})).await {
+            match self.call(Method::PATCH, &path, BodyFormat::Merge, json!({"series": series})).await {
                 // Events are kept for an hour or so: it is told anew.
                 Err(WriteError::NotFound(_)) => {}
                 other => return other.map(drop),
             }
         }
         let path = format!("{base}?fieldManager=maint");
-        match self.call(Method::POST, &path, Form::Json, body(note, instance, self.clock.now())).await {
+        match self.call(Method::POST, &path, BodyFormat::Json, body(note, instance, self.clock.now())).await {
             Ok(_) | Err(WriteError::Conflict(_)) => Ok(()),
             Err(error) => Err(error),
         }
@@ -99,9 +99,9 @@ mod tests {
     }
 
     #[test]
-    fn an_event_has_all_that_the_api_demands() {
+    fn an_event_has_all_required_fields() {
         let now: jiff::Timestamp = "2026-11-30T02:10:00.5Z".parse().expect("a time");
-        let wanted = json!({
+        let expected = json!({
             "apiVersion": "events.k8s.io/v1", "kind": "Event",
             "metadata": {"name": "worker2.0", "namespace": "default"},
             "eventTime": "2026-11-30T02:00:00.000000Z", "type": "Normal",
@@ -109,7 +109,7 @@ mod tests {
             "regarding": {"apiVersion": "v1", "kind": "Node", "name": "worker2", "uid": "n-2"},
             "reportingController": "maint.dev/maint", "reportingInstance": "maint-0",
         });
-        assert_eq!(body(&note(1), "maint-0", now), wanted);
+        assert_eq!(body(&note(1), "maint-0", now), expected);
         let series = json!({"count": 2, "lastObservedTime": "2026-11-30T02:10:00.500000Z"});
         assert_eq!(body(&note(2), "maint-0", now)["series"], series);
         assert_eq!(body(&note(1), &"x".repeat(300), now)["reportingInstance"].as_str().map(str::len), Some(128));

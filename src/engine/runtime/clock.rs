@@ -125,17 +125,17 @@ mod tests {
     #[tokio::test(start_paused = true)]
     async fn the_simulated_wall_clock_follows_paused_time() {
         let clock = Clock::simulated(start());
-        let begun = clock.instant();
+        let started = clock.instant();
         clock.sleep(Duration::from_secs(3 * 3_600)).await;
         assert_eq!(clock.now().to_string(), "2026-03-01T05:00:00Z");
-        assert_eq!(clock.instant().duration_since(begun), Duration::from_secs(3 * 3_600));
-        assert_eq!(begun.duration_since(clock.instant()), Duration::ZERO, "never negative");
+        assert_eq!(clock.instant().duration_since(started), Duration::from_secs(3 * 3_600));
+        assert_eq!(started.duration_since(clock.instant()), Duration::ZERO, "never negative");
         let late = clock.skewed(SignedDuration::from_secs(-30));
         assert_eq!(late.now().to_string(), "2026-03-01T04:59:30Z");
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_timeout_says_its_limit() {
+    async fn a_timeout_reports_its_limit() {
         let clock = Clock::simulated(start());
         let error = clock.timeout(Duration::from_millis(1_500), std::future::pending::<()>()).await.expect_err("late");
         assert_eq!(error.to_string(), "no answer within 1.5 s");

@@ -35,8 +35,8 @@ struct Paused {
 }
 
 impl Pause {
-    fn with<T>(&self, act: impl FnOnce(&mut Paused) -> T) -> T {
-        act(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
+    fn with<T>(&self, update: impl FnOnce(&mut Paused) -> T) -> T {
+        update(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// From now on no task of the owner is polled. A poll that is under way goes on to its end.
@@ -54,7 +54,7 @@ impl Pause {
     }
 
     /// Whether they stand still; if so, `waker` is woken when they go on.
-    pub fn holds(&self, waker: &Waker) -> bool {
+    pub fn poll_paused(&self, waker: &Waker) -> bool {
         self.with(|state| {
             if state.paused && !state.waiting.iter().any(|known| known.will_wake(waker)) {
                 state.waiting.push(waker.clone());
@@ -74,7 +74,7 @@ impl<F: Future> Future for Pausable<F> {
     type Output = F::Output;
 
     fn poll(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<F::Output> {
-        if self.pause.holds(context.waker()) {
+        if self.pause.poll_paused(context.waker()) {
             return Poll::Pending;
         }
         self.future.as_mut().poll(context)
@@ -168,7 +168,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn dropping_the_owner_drops_its_tasks_where_they_stand() {
+    async fn dropping_the_owner_aborts_its_tasks() {
         let (env, owner) = env();
         let alive = Arc::new(());
         let held = Arc::clone(&alive);
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn a_paused_owner_sees_nothing_until_it_goes_on() {
+    async fn paused_tasks_are_not_polled_until_resumed() {
         let (env, owner) = env();
         let (clock, pause) = (env.clock.clone(), owner.pause());
         let handle = env.tasks.spawn(async move {
@@ -208,7 +208,7 @@ mod tests {
     }
 
     #[tokio::test(start_paused = true)]
-    async fn stopping_waits_and_says_when_it_waited_too_long() {
+    async fn stop_waits_for_tasks_and_reports_a_timeout() {
         let (env, owner) = env();
         let stopping = env.tasks.stopping();
         env.tasks.spawn(async move { stopping.cancelled().await });

@@ -10,22 +10,22 @@ use axum::{Json, Router};
 use serde_json::{Value, json};
 use std::sync::Arc;
 
-use crate::deliver::Metrics;
-use crate::lead::Leadership;
+use crate::leader::Leadership;
+use crate::notify::Metrics;
 
 /// What health checks are answered from.
 #[derive(Default)]
 pub struct Health {
-    seen: Mutex<Seen>,
-    asked: OnceLock<Shown>,
+    state: Mutex<HealthState>,
+    kured_queries: OnceLock<StatusProvider>,
     metrics: Arc<Metrics>,
 }
 
 /// Something that `/status` shows as it is at that moment.
-pub type Shown = Box<dyn Fn() -> Value + Send + Sync>;
+pub type StatusProvider = Box<dyn Fn() -> Value + Send + Sync>;
 
 #[derive(Debug, Default, Clone)]
-struct Seen {
+struct HealthState {
     /// Who leads, in words; none before anything is known.
     leadership: Option<String>,
 }
@@ -33,7 +33,7 @@ struct Seen {
 impl Health {
     /// Who leads, as this replica knows it.
     pub fn set_leadership(&self, leadership: &Leadership) {
-        let word = match leadership {
+        let description = match leadership {
             Leadership::Unknown => None,
             Leadership::Following { holder } => {
                 Some(holder.as_ref().map_or_else(|| "nobody leads".to_owned(), |holder| format!("{holder} leads")))
@@ -42,12 +42,12 @@ impl Health {
             Leadership::Lost(lost) => Some(format!("this replica led: {lost}")),
             Leadership::Resigned => Some("resigned".to_owned()),
         };
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner).leadership = word;
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).leadership = description;
     }
 
     /// Shows in `/status` what kured was answered; only the first call counts.
-    pub fn show_asked(&self, asked: Shown) {
-        let _ = self.asked.set(asked);
+    pub fn set_kured_status(&self, provider: StatusProvider) {
+        let _ = self.kured_queries.set(provider);
     }
 
     /// What `/metrics` is answered from.
@@ -55,8 +55,8 @@ impl Health {
         Arc::clone(&self.metrics)
     }
 
-    fn seen(&self) -> Seen {
-        self.seen.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    fn state(&self) -> HealthState {
+        self.state.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
@@ -72,7 +72,7 @@ pub fn health_routes(health: Arc<Health>) -> Router {
 
 /// Ready once the Lease could be read: then the API answers, and this replica can take over.
 async fn ready(State(health): State<Arc<Health>>) -> (StatusCode, &'static str) {
-    match health.seen().leadership {
+    match health.state().leadership {
         Some(_) => (StatusCode::OK, "ok\n"),
         None => (StatusCode::SERVICE_UNAVAILABLE, "the Lease could not be read yet\n"),
     }
@@ -87,8 +87,8 @@ async fn status(State(health): State<Arc<Health>>) -> Json<Value> {
     Json(json!({
         "apiVersion": maint_core::api::names::OUTPUT_API_VERSION,
         "kind": "ReplicaStatus",
-        "leadership": health.seen().leadership,
-        "asked": health.asked.get().map(|asked| asked()),
+        "leadership": health.state().leadership,
+        "asked": health.kured_queries.get().map(|provider| provider()),
     }))
 }
 
@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn it_is_ready_once_the_lease_was_read_whoever_leads() {
+    async fn is_ready_once_the_lease_was_read() {
         let health = Arc::new(Health::default());
         assert_eq!(ready(State(Arc::clone(&health))).await.0, StatusCode::SERVICE_UNAVAILABLE);
         health.set_leadership(&Leadership::Following { holder: Some("maint-0_x".into()) });

@@ -21,18 +21,18 @@ use super::kured::Peer;
 use crate::runtime::Env;
 
 /// Connections at a time; kured keeps one open for each node that waits. What comes beyond them is closed at once.
-const CONNECTIONS: usize = 4096;
+const MAX_CONNECTIONS: usize = 4096;
 /// From the end of one request to the head of the next, and for a head to arrive. Not a round figure: a kured whose
 /// period it is would come just when its connection closes.
-const HEAD_LIMIT: Duration = Duration::from_secs(47);
+const HEAD_TIMEOUT: Duration = Duration::from_secs(47);
 /// How long a connection may live.
-const LIFE: Duration = Duration::from_secs(600);
+const MAX_CONNECTION_AGE: Duration = Duration::from_secs(600);
 /// What is under way at the end may take so long.
-const STOP_LIMIT: Duration = Duration::from_secs(2);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(2);
 /// Largest head of a request, in bytes.
 const HEAD_BYTES: usize = 16 * 1024;
 /// Wait after a connection that could not be accepted, such as for want of file descriptors.
-const PAUSE: Duration = Duration::from_millis(100);
+const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 
 /// Answers until the tasks are asked to stop.
 ///
@@ -47,7 +47,7 @@ pub async fn listen(env: Env, address: SocketAddr, router: Router) -> std::io::R
 
 /// Answers on a listener until the tasks are asked to stop.
 pub async fn accept(env: Env, listener: TcpListener, router: Router) {
-    let room = Arc::new(Semaphore::new(CONNECTIONS));
+    let permits = Arc::new(Semaphore::new(MAX_CONNECTIONS));
     let stopping = env.tasks.stopping();
     loop {
         let accepted = tokio::select! {
@@ -59,12 +59,12 @@ pub async fn accept(env: Env, listener: TcpListener, router: Router) {
             Ok(accepted) => accepted,
             Err(error) => {
                 tracing::warn!(%error, "could not accept a connection");
-                env.clock.sleep(PAUSE).await;
+                env.clock.sleep(ACCEPT_RETRY_DELAY).await;
                 continue;
             }
         };
         // Without a permit the stream is dropped here, which closes it.
-        let Ok(permit) = Arc::clone(&room).try_acquire_owned() else { continue };
+        let Ok(permit) = Arc::clone(&permits).try_acquire_owned() else { continue };
         let serving = serve(env.clone(), stream, Peer(peer), router.clone());
         drop(env.tasks.spawn(async move {
             serving.await;
@@ -81,7 +81,7 @@ async fn serve(env: Env, stream: TcpStream, peer: Peer, router: Router) {
     });
     let connection = http1::Builder::new()
         .timer(TokioTimer::new())
-        .header_read_timeout(HEAD_LIMIT)
+        .header_read_timeout(HEAD_TIMEOUT)
         .max_buf_size(HEAD_BYTES)
         .serve_connection(TokioIo::new(stream), service);
     tokio::pin!(connection);
@@ -89,10 +89,10 @@ async fn serve(env: Env, stream: TcpStream, peer: Peer, router: Router) {
     tokio::select! {
         biased;
         () = stopping.cancelled() => {}
-        () = env.clock.sleep(LIFE) => {}
+        () = env.clock.sleep(MAX_CONNECTION_AGE) => {}
         _ = connection.as_mut() => return,
     }
     connection.as_mut().graceful_shutdown();
     // Cut off by whoever is at the other end, or by us: either way it is closed.
-    let _ = env.clock.timeout(STOP_LIMIT, connection).await;
+    let _ = env.clock.timeout(SHUTDOWN_TIMEOUT, connection).await;
 }

@@ -8,12 +8,12 @@ use maint_core::api::SourceId;
 use maint_core::config::{NotifyError, Settings};
 use tokio::sync::Notify;
 
-use super::{ApiQuestions, Health, HttpFetch, Questions, Replica, ReplicaEnd, Ticks, health_routes, listen, routes};
+use super::{ApiQueryPort, Health, HttpFetch, QueryHandler, Replica, ReplicaEnd, Ticks, health_routes, listen, routes};
 use crate::client::{Access, AccessOptions, ClientError, Failover};
-use crate::deliver::{EventPoster, receivers};
-use crate::drive::{KubeRecords, KubeWatches, Ports};
+use crate::controller::{KubeRecords, KubeWatches, Ports};
 use crate::execute::{KubeFenced, KubeReports, RECORDS};
-use crate::lead::{ClientSource, KubernetesLease, LeadError};
+use crate::leader::{ClientSource, ElectionError, KubernetesLease};
+use crate::notify::{EventPoster, receivers};
 use crate::observe::{KubeReader, Observer, expected};
 use crate::ports::{Observe as _, Wanted};
 use crate::probe::ProbeServers;
@@ -21,7 +21,7 @@ use crate::request::Requests;
 use crate::runtime::{Env, TaskOwner};
 
 /// How long a stop may take.
-const STOP_LIMIT: Duration = Duration::from_secs(15);
+const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(15);
 
 /// What the service is told.
 #[derive(Debug, Clone)]
@@ -51,7 +51,7 @@ pub enum ServeError {
     Notify(#[from] NotifyError),
     /// The election's settings make no sense.
     #[error(transparent)]
-    Election(#[from] LeadError),
+    Election(#[from] ElectionError),
     /// The address of the health checks is taken.
     #[error("cannot listen on {address}: {error}")]
     Listen {
@@ -78,20 +78,21 @@ pub async fn serve(
 ) -> Result<ReplicaEnd, ServeError> {
     let settings = Arc::new(settings);
     let access = Access::load(&options.access).await?;
-    let ways = ways(&env, &access, &settings).await?;
-    let questions = {
+    let endpoints = api_endpoints(&env, &access, &settings).await?;
+    let handler = {
         // A rotation of its own: a look that is given up in time must not move the driver's requests to another way.
-        let call = Failover::client(ways.iter().filter_map(|way| client_of(&access, way).ok()).collect());
+        let call =
+            Failover::client(endpoints.iter().filter_map(|endpoint| client_of(&access, endpoint).ok()).collect());
         let (clock, namespace) = (env.clock.clone(), settings.namespace.clone());
         let reader = KubeReader::new(call.clone(), clock.clone());
         let requests = Requests::new(call, clock.clone(), namespace.clone());
-        let port = ApiQuestions::new(reader, requests, clock, namespace);
-        Questions::new(port, HttpFetch::default(), Arc::clone(&settings), env.clone())
+        let port = ApiQueryPort::new(reader, requests, clock, namespace);
+        QueryHandler::new(port, HttpFetch::default(), Arc::clone(&settings), env.clone())
     };
-    let call = Failover::client(ways.iter().filter_map(|way| client_of(&access, way).ok()).collect());
+    let call = Failover::client(endpoints.iter().filter_map(|endpoint| client_of(&access, endpoint).ok()).collect());
     let clock = env.clock.clone();
     let probes = ProbeServers::new(&access, &options.access.probe, call.clone(), clock.clone(), &settings.namespace);
-    let sources = ways.into_iter().map(|way| source_of(access.clone(), way)).collect();
+    let sources = endpoints.into_iter().map(|endpoint| source_of(access.clone(), endpoint)).collect();
     let replica = Replica {
         env: env.clone(),
         settings: Arc::clone(&settings),
@@ -119,9 +120,9 @@ pub async fn serve(
         health: Arc::new(Health::default()),
     };
     let health = Arc::clone(&replica.health);
-    let asked = Arc::clone(&questions);
-    health.show_asked(Box::new(move || asked.shown()));
-    let router = health_routes(health).merge(routes(questions));
+    let status_source = Arc::clone(&handler);
+    health.set_kured_status(Box::new(move || status_source.status()));
+    let router = health_routes(health).merge(routes(handler));
     let listener = env.tasks.spawn(listen(env.clone(), options.listen, router));
     let running = env.tasks.spawn(replica.run());
     tokio::pin!(stop);
@@ -131,11 +132,11 @@ pub async fn serve(
             if let Ok(Some(Err(error))) = listened {
                 return Err(ServeError::Listen { address: options.listen, error });
             }
-            Ok(ReplicaEnd::ElectionBroke)
+            Ok(ReplicaEnd::ElectionFailed)
         }
-        ended = running => ended.ok().flatten().unwrap_or(Ok(ReplicaEnd::ElectionBroke)),
+        ended = running => ended.ok().flatten().unwrap_or(Ok(ReplicaEnd::ElectionFailed)),
         () = &mut stop => {
-            if owner.stop(&clock, STOP_LIMIT).await.is_err() {
+            if owner.stop(&clock, SHUTDOWN_TIMEOUT).await.is_err() {
                 tracing::warn!("tasks were still at work at the end");
             }
             return Ok(ReplicaEnd::Stopped(None));
@@ -164,10 +165,10 @@ async fn ticks(env: &Env) -> Option<Arc<Notify>> {
 }
 
 /// A way to the API: the configured server (none), or one API server's own address.
-type Way = Option<String>;
+type ApiEndpoint = Option<String>;
 
 /// The configured server first, then every API server at its own address.
-async fn ways(env: &Env, access: &Access, settings: &Arc<Settings>) -> Result<Vec<Way>, ServeError> {
+async fn api_endpoints(env: &Env, access: &Access, settings: &Arc<Settings>) -> Result<Vec<ApiEndpoint>, ServeError> {
     let client = access.client()?;
     let observer = Observer::new(
         KubeReader::new(client, env.clock.clone()),
@@ -177,26 +178,26 @@ async fn ways(env: &Env, access: &Access, settings: &Arc<Settings>) -> Result<Ve
     );
     let sources = [SourceId::Nodes, SourceId::ConfigMaps, SourceId::EndpointSlices, SourceId::Maintenances];
     let facts =
-        observer.observe(&Wanted { sources: sources.into_iter().collect(), target: None, every_pair: false }).await;
+        observer.observe(&Wanted { sources: sources.into_iter().collect(), target: None, all_paths: false }).await;
     if matches!(facts.maintenances, maint_core::facts::Observation::Absent { .. }) {
         return Err(ServeError::NoCrds);
     }
-    let mut ways: Vec<Way> = vec![None];
+    let mut endpoints: Vec<ApiEndpoint> = vec![None];
     match expected(&facts, settings) {
-        Ok(servers) => ways.extend(servers.into_iter().filter_map(|server| server.address).map(Some)),
+        Ok(servers) => endpoints.extend(servers.into_iter().filter_map(|server| server.address).map(Some)),
         // The configured server alone will do; it is the one that every tool uses.
         Err((kind, detail)) => tracing::warn!(%kind, detail, "only the configured server is known"),
     }
-    Ok(ways)
+    Ok(endpoints)
 }
 
-fn client_of(access: &Access, way: &Way) -> Result<kube::Client, ClientError> {
-    match way {
+fn client_of(access: &Access, endpoint: &ApiEndpoint) -> Result<kube::Client, ClientError> {
+    match endpoint {
         None => access.client(),
         Some(address) => crate::ports::Servers::client(access, address, None),
     }
 }
 
-fn source_of(access: Access, way: Way) -> ClientSource {
-    Box::new(move || client_of(&access, &way).map_err(|error| error.to_string()))
+fn source_of(access: Access, endpoint: ApiEndpoint) -> ClientSource {
+    Box::new(move || client_of(&access, &endpoint).map_err(|error| error.to_string()))
 }

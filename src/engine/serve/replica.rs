@@ -8,27 +8,28 @@ use jiff::{SignedDuration, Timestamp};
 use maint_core::api::SourceId;
 use maint_core::config::Settings;
 use maint_core::election::{Lost, Term};
-use maint_core::plan::{self, OwnSeat};
+use maint_core::plan::{self, LeaderPlacement};
 use maint_core::state;
 use tokio::sync::{Notify, watch};
 use tokio::task::JoinHandle;
 
 use super::Health;
-use crate::deliver::{Events, Metrics, Post, Tell, deliver};
-use crate::drive::{
-    Aside, Controller, Courier, Desk, Ended, Keeper, Monitor, Ports, Records, Reporter, Watches, Wishes,
+use crate::controller::{
+    Controller, ControllerEnd, Dispatcher, Monitor, Ports, RebootRequests, Records, ReportContext, Reporter, Sinks,
+    StateWriter, Watches,
 };
 use crate::execute::{Fenced, Reports};
-use crate::lead::{Candidacy, LeadError, Leadership, LeaseGuard, LeaseStore, Release, stand};
+use crate::leader::{Candidacy, ElectionError, Leadership, LeaseGuard, LeaseStore, Release, start_election};
+use crate::notify::{EventSink, Events, Metrics, NotificationSender, start_delivery};
 use crate::ports::{Observe, Wanted};
 use crate::runtime::Env;
 
 /// How long giving the Lease up may take at the end.
-const RESIGN_LIMIT: Duration = Duration::from_secs(10);
+const RESIGN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How long a leader that lost the API tries to say so before it exits.
-const NOTIFY_LIMIT: Duration = Duration::from_secs(10);
+const NOTIFY_TIMEOUT: Duration = Duration::from_secs(10);
 /// How often a follower looks whether a run on its own node is over.
-const LOOK_EVERY: Duration = Duration::from_secs(30);
+const OWN_NODE_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 /// A leader that got the Lease back while it left it to others does not hand over again for so long, in seconds.
 const HAND_OVER_PAUSE: i64 = 600;
 
@@ -47,7 +48,7 @@ pub struct Replica<O, F, R, L, P> {
     /// Reports of windows, post-checks and sweeps; none where nobody makes them.
     pub reports: Option<Arc<dyn Reports>>,
     /// Posts Events while it leads; none where nobody takes them.
-    pub events: Option<Arc<dyn Tell>>,
+    pub events: Option<Arc<dyn EventSink>>,
     /// Wakes the controller now and then; none where only its own clock does.
     pub ticks: Option<Arc<Notify>>,
     /// Receivers of messages.
@@ -70,55 +71,56 @@ pub enum ReplicaEnd {
     /// It was asked to stop; the Lease was given up, or runs out by itself.
     Stopped(Option<Release>),
     /// The election's task is gone.
-    ElectionBroke,
+    ElectionFailed,
 }
 
 impl<O, F, R, L, P> Replica<O, F, R, L, P>
 where
     O: Observe + 'static,
     F: Fenced + 'static,
-    R: Records + Wishes + 'static,
+    R: Records + RebootRequests + 'static,
     L: LeaseStore,
-    P: Post,
+    P: NotificationSender,
 {
     /// Runs until the lease is lost, or the tasks are asked to stop.
     ///
     /// # Errors
     /// If the election's settings make no sense.
-    pub async fn run(self) -> Result<ReplicaEnd, LeadError> {
+    pub async fn run(self) -> Result<ReplicaEnd, ElectionError> {
         let Self { env, settings, ports, lease, watches, reports, events, ticks, receivers, pod, node, health } = self;
         let names = receivers.iter().map(|receiver| receiver.name().to_owned()).collect();
-        let (delivery, results) = deliver(&env, receivers);
-        let courier = Courier::start(&env, delivery, names, results);
-        let candidacy = stand(&env, lease, &settings.election, &pod)?;
+        let (delivery, results) = start_delivery(&env, receivers);
+        let dispatcher = Dispatcher::start(&env, delivery, names, results);
+        let candidacy = start_election(&env, lease, &settings.election, &pod)?;
         let metrics = health.metrics();
-        let office = Office { env: env.clone(), settings, ports, watches, reports, events, ticks, courier, metrics };
-        tell_known_term(&office.ports, &office.settings, &candidacy).await;
+        let leader =
+            LeaderContext { env: env.clone(), settings, ports, watches, reports, events, ticks, dispatcher, metrics };
+        restore_term(&leader.ports, &leader.settings, &candidacy).await;
         let stopping = env.tasks.stopping();
         let mut leadership = candidacy.leadership();
         let mut abstaining = false;
         let mut handed_over_in: Option<Term> = None;
-        let mut look_at = env.clock.instant();
+        let mut next_check = env.clock.instant();
         loop {
             let now = leadership.borrow_and_update().clone();
             health.set_leadership(&now);
             match now {
                 Leadership::Leading(guard) => {
                     tracing::info!(term = guard.term().0, identity = candidacy.identity(), "Leading");
-                    let got_it_back = handed_over_in.map(Term::next) == Some(guard.term());
-                    let seat = node.clone().map(|node| seat(node, got_it_back, env.clock.now()));
-                    return Ok(match office.lead(&guard, seat).await {
-                        Ended::HandOver => {
+                    let reacquired = handed_over_in.map(Term::next) == Some(guard.term());
+                    let placement = node.clone().map(|node| own_placement(node, reacquired, env.clock.now()));
+                    return Ok(match leader.lead(&guard, placement).await {
+                        ControllerEnd::HandOver => {
                             handed_over_in = Some(guard.term());
                             abstaining = hand_over(&env, &candidacy).await;
                             continue;
                         }
-                        Ended::Stopped => resign(&env, &candidacy).await,
-                        Ended::Overtaken => ReplicaEnd::Overtaken,
-                        Ended::LeaseLost => {
-                            let end = why_lost(&mut leadership, &guard).await;
+                        ControllerEnd::Stopped => resign(&env, &candidacy).await,
+                        ControllerEnd::Superseded => ReplicaEnd::Overtaken,
+                        ControllerEnd::LeaseLost => {
+                            let end = wait_for_lease_end(&mut leadership, &guard).await;
                             health.set_leadership(&leadership.borrow());
-                            office.notify_api_lost(&guard).await;
+                            leader.notify_api_lost(&guard).await;
                             end
                         }
                     });
@@ -131,11 +133,11 @@ where
                 biased;
                 () = stopping.cancelled() => return Ok(resign(&env, &candidacy).await),
                 changed = leadership.changed() => if changed.is_err() {
-                    return Ok(ReplicaEnd::ElectionBroke);
+                    return Ok(ReplicaEnd::ElectionFailed);
                 },
-                () = env.clock.sleep_until(look_at), if node.is_some() => {
-                    look_at = env.clock.instant() + LOOK_EVERY;
-                    abstaining = stay_away(&office.ports, &candidacy, node.as_deref(), abstaining).await;
+                () = env.clock.sleep_until(next_check), if node.is_some() => {
+                    next_check = env.clock.instant() + OWN_NODE_CHECK_INTERVAL;
+                    abstaining = update_abstention(&leader.ports, &candidacy, node.as_deref(), abstaining).await;
                 }
             }
         }
@@ -143,44 +145,44 @@ where
 }
 
 /// What a leader works with.
-struct Office<O, F, R> {
+struct LeaderContext<O, F, R> {
     env: Env,
     settings: Arc<Settings>,
     ports: Arc<Ports<O, F, R>>,
     watches: Option<Arc<dyn Watches>>,
     reports: Option<Arc<dyn Reports>>,
-    events: Option<Arc<dyn Tell>>,
+    events: Option<Arc<dyn EventSink>>,
     ticks: Option<Arc<Notify>>,
-    courier: Arc<Courier>,
+    dispatcher: Arc<Dispatcher>,
     metrics: Arc<Metrics>,
 }
 
-impl<O, F, R> Office<O, F, R>
+impl<O, F, R> LeaderContext<O, F, R>
 where
     O: Observe + 'static,
     F: Fenced + 'static,
-    R: Records + Wishes + 'static,
+    R: Records + RebootRequests + 'static,
 {
     /// Leads; when it ends, nothing that rests on the lease is at work any more.
-    async fn lead(&self, guard: &LeaseGuard, seat: Option<OwnSeat>) -> Ended {
-        let (events, telling) = match self.events.clone() {
+    async fn lead(&self, guard: &LeaseGuard, placement: Option<LeaderPlacement>) -> ControllerEnd {
+        let (events, event_task) = match self.events.clone() {
             Some(poster) => {
                 let (events, task) = Events::start(&self.env, poster);
                 (events, Some(task))
             }
-            None => (Events::nowhere(), None),
+            None => (Events::disabled(), None),
         };
-        let aside = Aside { events, notes: Arc::default() };
-        let keeper = Keeper {
+        let aside = Sinks { events, pending_state: Arc::default() };
+        let state_writer = StateWriter {
             ports: Arc::clone(&self.ports),
             clock: self.env.clock.clone(),
             guard: guard.clone(),
             settings: Arc::clone(&self.settings),
-            aside: aside.clone(),
+            sinks: aside.clone(),
         };
-        let keeping = self.env.tasks.spawn(keeper.run());
-        self.metrics.leads(true);
-        let reporting = self.report(guard, &aside);
+        let state_task = self.env.tasks.spawn(state_writer.run());
+        self.metrics.set_leader(true);
+        let reporting = self.start_reporting(guard, &aside);
         let controller = Controller {
             ports: Arc::clone(&self.ports),
             watches: self.watches.clone(),
@@ -188,67 +190,73 @@ where
             env: self.env.clone(),
             guard: guard.clone(),
             settings: Arc::clone(&self.settings),
-            courier: Arc::clone(&self.courier),
-            seat,
-            aside,
+            dispatcher: Arc::clone(&self.dispatcher),
+            placement,
+            sinks: aside,
         };
         let ended = controller.run().await;
-        for task in telling.into_iter().chain(reporting).chain([keeping]) {
+        for task in event_task.into_iter().chain(reporting).chain([state_task]) {
             task.abort();
             let _ = task.await;
         }
-        self.metrics.leads(false);
+        self.metrics.set_leader(false);
         ended
     }
 
     /// The API may never come back, so a leader that lost it notifies before it exits.
     async fn notify_api_lost(&self, guard: &LeaseGuard) {
         let (Some(since), clock) = (guard.availability().failing_since, &self.env.clock) else { return };
-        if let Err(error) = clock.timeout(NOTIFY_LIMIT, self.courier.notify_api_lost(since, clock.now())).await {
+        if let Err(error) = clock.timeout(NOTIFY_TIMEOUT, self.dispatcher.notify_api_lost(since, clock.now())).await {
             tracing::warn!(%error, "could not notify every receiver of the API outage");
         }
     }
 
     /// Starts the tasks that write reports.
-    fn report(&self, guard: &LeaseGuard, aside: &Aside) -> Vec<JoinHandle<Option<()>>> {
+    fn start_reporting(&self, guard: &LeaseGuard, aside: &Sinks) -> Vec<JoinHandle<Option<()>>> {
         let Some(reports) = self.reports.clone() else { return Vec::new() };
         let (ports, settings) = (Arc::clone(&self.ports), Arc::clone(&self.settings));
-        let desk =
-            Desk { reports, guard: guard.clone(), clock: self.env.clock.clone(), courier: Arc::clone(&self.courier) };
-        let reporter = Reporter { ports: Arc::clone(&ports), desk: desk.clone(), settings: Arc::clone(&settings) };
+        let context = ReportContext {
+            reports,
+            guard: guard.clone(),
+            clock: self.env.clock.clone(),
+            dispatcher: Arc::clone(&self.dispatcher),
+        };
+        let reporter =
+            Reporter { ports: Arc::clone(&ports), context: context.clone(), settings: Arc::clone(&settings) };
         let mut tasks = vec![self.env.tasks.spawn(reporter.run())];
-        if settings.monitor.is_on() {
+        if settings.monitor.is_enabled() {
             let (watches, aside, metrics) = (self.watches.clone(), aside.clone(), Arc::clone(&self.metrics));
-            tasks.push(self.env.tasks.spawn(Monitor { ports, desk, settings, watches, aside, metrics }.run()));
+            tasks
+                .push(self.env.tasks.spawn(Monitor { ports, context, settings, watches, sinks: aside, metrics }.run()));
         }
         tasks
     }
 }
 
 /// Our own seat. Who got the Lease back because nobody else took it tries again only after a while.
-fn seat(node: String, got_it_back: bool, now: Timestamp) -> OwnSeat {
-    let pause = SignedDuration::from_secs(if got_it_back { HAND_OVER_PAUSE } else { 0 });
-    OwnSeat { node, hand_over_from: now.checked_add(pause).unwrap_or(Timestamp::MAX) }
+fn own_placement(node: String, reacquired: bool, now: Timestamp) -> LeaderPlacement {
+    let pause = SignedDuration::from_secs(if reacquired { HAND_OVER_PAUSE } else { 0 });
+    LeaderPlacement { node, hand_over_from: now.checked_add(pause).unwrap_or(Timestamp::MAX) }
 }
 
 /// Gives the Lease up and leaves it to others; one that nobody renews is taken all the same.
 async fn hand_over(env: &Env, candidacy: &Candidacy) -> bool {
     let abstaining = candidacy.abstain(true).await.is_ok();
-    let released = env.clock.timeout(RESIGN_LIMIT, candidacy.release()).await;
+    let released = env.clock.timeout(RESIGN_TIMEOUT, candidacy.release()).await;
     tracing::info!(?released, "handed over: a run on our own node needs another leader");
     abstaining
 }
 
 /// Leaves a released Lease to others while a run on our own node is not over. Where the records cannot be read it stays
 /// as it is.
-async fn stay_away<O, F, R: Records>(
+async fn update_abstention<O, F, R: Records>(
     ports: &Ports<O, F, R>,
     candidacy: &Candidacy,
     node: Option<&str>,
     before: bool,
 ) -> bool {
     let (Some(node), Ok(records)) = (node, ports.records.list(false).await) else { return before };
-    let now = plan::abstains(&records, node);
+    let now = plan::declines_lease(&records, node);
     if now != before && candidacy.abstain(now).await.is_err() {
         return before;
     }
@@ -257,13 +265,9 @@ async fn stay_away<O, F, R: Records>(
 
 /// A deleted Lease would begin at a low term again; records and the leader's memory know better. Where they cannot be
 /// read yet, the fence of each record still holds: a leader with a lower term finds itself overtaken.
-async fn tell_known_term<O: Observe, F, R: Records>(
-    ports: &Ports<O, F, R>,
-    settings: &Settings,
-    candidacy: &Candidacy,
-) {
-    let wanted = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, every_pair: false };
-    let remembered = state::term_of(&ports.observe.observe(&wanted).await, settings);
+async fn restore_term<O: Observe, F, R: Records>(ports: &Ports<O, F, R>, settings: &Settings, candidacy: &Candidacy) {
+    let expected = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
+    let persisted = state::term_of(&ports.observe.observe(&expected).await, settings);
     let in_records = match ports.records.list(true).await {
         Ok(records) => records.iter().filter_map(|record| record.status.as_ref()).map(|status| status.term).max(),
         Err(error) => {
@@ -271,17 +275,17 @@ async fn tell_known_term<O: Observe, F, R: Records>(
             None
         }
     };
-    if let Some(highest) = remembered.max(in_records) {
+    if let Some(highest) = persisted.max(in_records) {
         let _ = candidacy.known_term(Term(highest)).await;
     }
 }
 
 async fn resign(env: &Env, candidacy: &Candidacy) -> ReplicaEnd {
-    let released = env.clock.timeout(RESIGN_LIMIT, candidacy.resign()).await;
+    let released = env.clock.timeout(RESIGN_TIMEOUT, candidacy.resign()).await;
     ReplicaEnd::Stopped(released.ok().and_then(Result::ok))
 }
 
-async fn why_lost(leadership: &mut watch::Receiver<Leadership>, guard: &LeaseGuard) -> ReplicaEnd {
+async fn wait_for_lease_end(leadership: &mut watch::Receiver<Leadership>, guard: &LeaseGuard) -> ReplicaEnd {
     guard.ended().await;
     loop {
         match &*leadership.borrow_and_update() {
@@ -290,7 +294,7 @@ async fn why_lost(leadership: &mut watch::Receiver<Leadership>, guard: &LeaseGua
             _ => {}
         }
         if leadership.changed().await.is_err() {
-            return ReplicaEnd::ElectionBroke;
+            return ReplicaEnd::ElectionFailed;
         }
     }
 }

@@ -37,10 +37,10 @@ impl Ticks {
     /// # Errors
     /// If the scheduler does not start. Nothing depends on it: whoever called goes on without.
     pub async fn start(wake: Arc<Notify>) -> Result<Self, TickError> {
-        Self::by(EVERY_30_SECONDS, wake).await
+        Self::with_schedule(EVERY_30_SECONDS, wake).await
     }
 
-    async fn by(schedule: &str, wake: Arc<Notify>) -> Result<Self, TickError> {
+    async fn with_schedule(schedule: &str, wake: Arc<Notify>) -> Result<Self, TickError> {
         let scheduler = JobScheduler::new_with_channel_size(CHANNEL_SIZE).await?;
         scheduler.add(Job::new(schedule, move |_, _| wake.notify_one())?).await?;
         scheduler.start().await?;
@@ -63,9 +63,9 @@ mod tests {
     use crate::runtime::Clock;
 
     #[tokio::test]
-    async fn a_tick_wakes_and_several_are_one() {
+    async fn ticks_wake_repeatedly() {
         let (clock, wake) = (Clock::real(), Arc::new(Notify::new()));
-        let ticks = Ticks::by("* * * * * *", Arc::clone(&wake)).await.expect("it starts");
+        let ticks = Ticks::with_schedule("* * * * * *", Arc::clone(&wake)).await.expect("it starts");
         for tick in ["a first", "a second"] {
             clock.timeout(Duration::from_secs(20), wake.notified()).await.expect(tick);
         }
@@ -73,10 +73,10 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn the_schedule_is_one_that_is_understood() {
+    async fn the_default_schedule_is_valid() {
         let ticks = Ticks::start(Arc::new(Notify::new())).await.expect("it starts");
         ticks.stop().await;
-        let odd = Ticks::by("every night", Arc::new(Notify::new())).await.map(drop);
-        assert_eq!(odd.map_err(|error| error.category()), Err("ticks"));
+        let invalid = Ticks::with_schedule("every night", Arc::new(Notify::new())).await.map(drop);
+        assert_eq!(invalid.map_err(|error| error.category()), Err("ticks"));
     }
 }

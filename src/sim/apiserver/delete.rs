@@ -5,7 +5,7 @@ use std::sync::Arc;
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 
-use super::error::Refusal;
+use super::error::StatusError;
 use super::kinds::Kind;
 use super::object::At as _;
 use super::{Context, ObjectKey, Store, object};
@@ -42,14 +42,14 @@ impl DeleteOptions {
     ///
     /// # Errors
     /// 409 if one of them does not hold.
-    pub fn check(&self, kind: &Kind, object: &Value) -> Result<(), Refusal> {
+    pub fn check(&self, kind: &Kind, object: &Value) -> Result<(), StatusError> {
         let name = object::name(object);
         if let Some(uid) = &self.uid
             && uid != object::uid(object)
         {
             let why =
                 format!("Precondition failed: UID in precondition: {uid}, UID in object meta: {}", object::uid(object));
-            return Err(Refusal::conflict(kind, name, &why));
+            return Err(StatusError::conflict(kind, name, &why));
         }
         if let Some(revision) = &self.revision
             && revision != object::revision(object)
@@ -58,7 +58,7 @@ impl DeleteOptions {
                 "Precondition failed: ResourceVersion in precondition: {revision}, ResourceVersion in object meta: {}",
                 object::revision(object)
             );
-            return Err(Refusal::conflict(kind, name, &why));
+            return Err(StatusError::conflict(kind, name, &why));
         }
         Ok(())
     }
@@ -95,9 +95,9 @@ impl Store {
         name: &str,
         options: &DeleteOptions,
         context: &Context,
-    ) -> Result<Deleted, Refusal> {
+    ) -> Result<Deleted, StatusError> {
         let key = ObjectKey { resource: kind.stored_as(), namespace: namespace.to_owned(), name: name.to_owned() };
-        let old = self.object(&key).cloned().ok_or_else(|| Refusal::not_found(kind, name))?;
+        let old = self.object(&key).cloned().ok_or_else(|| StatusError::not_found(kind, name))?;
         options.check(kind, &old)?;
         if options.dry_run || context.dry_run {
             return Ok(Deleted::Gone(old));
@@ -105,7 +105,7 @@ impl Store {
         let grace = grace(kind, &old, options);
         let marked = old.at("/metadata/deletionGracePeriodSeconds").and_then(Value::as_i64);
         if grace == 0 && !object::has_finalizers(&old) {
-            return self.take_away(&key).map(Deleted::Gone);
+            return self.purge(&key).map(Deleted::Gone);
         }
         // A second deletion only ever shortens the grace.
         if object::is_deleting(&old) && marked.is_none_or(|marked| marked <= grace) {
@@ -120,7 +120,7 @@ impl Store {
             object::set_meta(&mut new, "generation", json!(generation));
         }
         let stored = self.put(key, Some(new));
-        stored.map(Deleted::Marked).ok_or_else(|| Refusal::new(500, "InternalError", "the object was not stored"))
+        stored.map(Deleted::Marked).ok_or_else(|| StatusError::new(500, "InternalError", "the object was not stored"))
     }
 }
 

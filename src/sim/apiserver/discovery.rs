@@ -2,12 +2,12 @@
 
 use serde_json::{Value, json};
 
-use super::error::Refusal;
+use super::error::StatusError;
 use super::kinds::{Kind, Kinds};
-use super::request::Answer;
+use super::request::ServerResponse;
 
 /// Answers a path that names no resource.
-pub(super) fn answer(kinds: &Kinds, path: &str) -> Answer {
+pub(super) fn respond(kinds: &Kinds, path: &str) -> ServerResponse {
     let parts: Vec<&str> = path.split('/').filter(|part| !part.is_empty()).collect();
     let groups = || {
         let mut found: Vec<(String, Vec<String>)> = Vec::new();
@@ -28,25 +28,26 @@ pub(super) fn answer(kinds: &Kinds, path: &str) -> Answer {
         json!({"kind": "APIGroup", "apiVersion": "v1", "name": name, "preferredVersion": versions.last(), "versions": versions})
     };
     match parts.as_slice() {
-        ["version"] => {
-            Answer::json(200, &json!({"major": "1", "minor": "34", "gitVersion": "v1.34.4", "platform": "linux/amd64"}))
-        }
-        ["api"] => Answer::json(200, &json!({"kind": "APIVersions", "versions": ["v1"]})),
+        ["version"] => ServerResponse::json(
+            200,
+            &json!({"major": "1", "minor": "34", "gitVersion": "v1.34.4", "platform": "linux/amd64"}),
+        ),
+        ["api"] => ServerResponse::json(200, &json!({"kind": "APIVersions", "versions": ["v1"]})),
         ["apis"] => {
             let list: Vec<Value> = groups().iter().map(group).collect();
-            Answer::json(200, &json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": list}))
+            ServerResponse::json(200, &json!({"kind": "APIGroupList", "apiVersion": "v1", "groups": list}))
         }
         ["apis", name] => match groups().iter().find(|(group, _)| group == name) {
-            Some(found) => Answer::json(200, &group(found)),
-            None => Refusal::UnknownPath.into(),
+            Some(found) => ServerResponse::json(200, &group(found)),
+            None => StatusError::UnknownPath.into(),
         },
         ["api", version] => resources(kinds, "", version),
         ["apis", name, version] => resources(kinds, name, version),
-        _ => Refusal::UnknownPath.into(),
+        _ => StatusError::UnknownPath.into(),
     }
 }
 
-fn resources(kinds: &Kinds, group: &str, version: &str) -> Answer {
+fn resources(kinds: &Kinds, group: &str, version: &str) -> ServerResponse {
     const VERBS: &[&str] = &["create", "delete", "get", "list", "patch", "update", "watch"];
     let mut list = Vec::new();
     for kind in kinds.iter().filter(|kind| kind.group == group && kind.version == version) {
@@ -65,10 +66,10 @@ fn resources(kinds: &Kinds, group: &str, version: &str) -> Answer {
         }
     }
     if list.is_empty() {
-        return Refusal::UnknownPath.into();
+        return StatusError::UnknownPath.into();
     }
     let group_version = if group.is_empty() { version.to_owned() } else { format!("{group}/{version}") };
-    Answer::json(
+    ServerResponse::json(
         200,
         &json!({"kind": "APIResourceList", "apiVersion": "v1", "groupVersion": group_version, "resources": list}),
     )

@@ -8,19 +8,19 @@ use serde_json::{Value, json};
 
 use super::delete::{DeleteOptions, Deleted};
 use super::discovery;
-use super::error::Refusal;
+use super::error::StatusError;
 use super::evict::EvictionRefused;
 use super::kinds::Kind;
 use super::object::At as _;
-use super::patch::Form;
-use super::request::{Answer, Payload, Request, Target};
+use super::patch::PatchType;
+use super::request::{Payload, Request, ServerResponse, Target};
 use super::select::{Fields, Labels, selectable};
 use super::watch::WatchRequest;
 use super::{Context, ListOptions, Listing, Part, Store, object, table};
 
 /// What one API server sees.
 #[derive(Debug, Clone, Copy)]
-pub struct View {
+pub struct ServerView {
     /// Time now.
     pub now: Timestamp,
     /// The revision at which its cache stands still: what reads with `resourceVersion=0` and watches see.
@@ -32,7 +32,7 @@ pub struct View {
 
 /// What a request came to, before it is text.
 #[derive(Debug)]
-pub enum Done {
+pub enum Dispatched {
     /// An object, and the code of the answer.
     Object(u16, Arc<Value>),
     /// A `Status` of success with these details, and the code of the answer.
@@ -44,20 +44,20 @@ pub enum Done {
 }
 
 /// Answers a request on the store.
-pub fn answer(store: &mut Store, request: &Request, view: &View) -> Answer {
+pub fn respond(store: &mut Store, request: &Request, view: &ServerView) -> ServerResponse {
     if request.target == Target::Path {
-        return discovery::answer(store.kinds(), &request.path);
+        return discovery::respond(store.kinds(), &request.path);
     }
     match perform(store, request, view) {
-        Ok(Done::Object(code, object)) => Answer::json(code, &object),
-        Ok(Done::Success(code, details)) => Answer::success(code, details),
-        Ok(Done::List(kind, listing)) => Answer::bytes(200, list_bytes(&kind, &listing)),
-        Ok(Done::Watch(watch)) => {
-            let mut answer = Answer::bytes(200, Vec::new());
+        Ok(Dispatched::Object(code, object)) => ServerResponse::json(code, &object),
+        Ok(Dispatched::Success(code, details)) => ServerResponse::success(code, details),
+        Ok(Dispatched::List(kind, listing)) => ServerResponse::bytes(200, list_bytes(&kind, &listing)),
+        Ok(Dispatched::Watch(watch)) => {
+            let mut answer = ServerResponse::bytes(200, Vec::new());
             answer.payload = Payload::Watch(watch);
             answer
         }
-        Err(refused) => Answer::from(refused.refusal).after(refused.delay),
+        Err(refused) => ServerResponse::from(refused.error).after(refused.delay),
     }
 }
 
@@ -65,13 +65,13 @@ pub fn answer(store: &mut Store, request: &Request, view: &View) -> Answer {
 ///
 /// # Errors
 /// As the API server refuses it, and how long that takes.
-pub fn perform(store: &mut Store, request: &Request, view: &View) -> Result<Done, EvictionRefused> {
+pub fn perform(store: &mut Store, request: &Request, view: &ServerView) -> Result<Dispatched, EvictionRefused> {
     let Target::Resource { group, version, resource, namespace, name, subresource, .. } = &request.target else {
-        return Err(Refusal::UnknownPath.into());
+        return Err(StatusError::UnknownPath.into());
     };
     let Some(kind) = store.kinds().find(group, version, resource).cloned() else {
         let built_in = store.kinds().is_built_in(group, version);
-        return Err(if built_in { Refusal::no_such_resource() } else { Refusal::UnknownPath }.into());
+        return Err(if built_in { StatusError::no_such_resource() } else { StatusError::UnknownPath }.into());
     };
     let call = Call { kind, namespace, name, request, view };
     let result = match (request.verb(), subresource.as_str()) {
@@ -88,9 +88,9 @@ pub fn perform(store: &mut Store, request: &Request, view: &View) -> Result<Done
         ("delete", "") => call.delete(store),
         ("deletecollection" | "create" | "unknown", "") => {
             let message = "the server does not allow this method on the requested resource";
-            Err(Refusal::new(405, "MethodNotAllowed", message))
+            Err(StatusError::new(405, "MethodNotAllowed", message))
         }
-        _ => Err(Refusal::no_such_resource()),
+        _ => Err(StatusError::no_such_resource()),
     };
     Ok(result?)
 }
@@ -100,7 +100,7 @@ struct Call<'a> {
     namespace: &'a str,
     name: &'a str,
     request: &'a Request,
-    view: &'a View,
+    view: &'a ServerView,
 }
 
 impl Call<'_> {
@@ -112,53 +112,54 @@ impl Call<'_> {
         }
     }
 
-    fn selectors(&self) -> Result<(Labels, Fields), Refusal> {
+    fn selectors(&self) -> Result<(Labels, Fields), StatusError> {
         let labels = Labels::parse(self.request.parameter("labelSelector"))?;
         let offered = selectable(&self.kind.group, &self.kind.resource);
         Ok((labels, Fields::parse(self.request.parameter("fieldSelector"), offered)?))
     }
 
     /// The revision that a read sees; none is the newest.
-    fn read_at(&self) -> Result<Option<u64>, Refusal> {
+    fn read_at(&self) -> Result<Option<u64>, StatusError> {
         match self.request.parameter("resourceVersion") {
             "" => Ok(self.view.read_at),
             "0" => Ok(self.view.read_at.or(self.view.cached_at)),
             text => {
-                let asked = parse_revision(text)?;
+                let requested = parse_revision(text)?;
                 if self.request.parameter("resourceVersionMatch") == "Exact" {
-                    return Ok(Some(asked));
+                    return Ok(Some(requested));
                 }
                 // Not older than asked: the cache if it is new enough, else the newest state.
-                Ok(self.view.read_at.or(self.view.cached_at).filter(|cached| *cached >= asked))
+                Ok(self.view.read_at.or(self.view.cached_at).filter(|cached| *cached >= requested))
             }
         }
     }
 
-    fn list(&self, store: &Store) -> Result<Done, Refusal> {
+    fn list(&self, store: &Store) -> Result<Dispatched, StatusError> {
         let (labels, fields) = self.selectors()?;
         let token = Some(self.request.parameter("continue")).filter(|token| !token.is_empty()).map(str::to_owned);
         let limit = self.request.parameter("limit").parse().unwrap_or(0);
         let options = ListOptions { labels, fields, limit, token, at: self.read_at()? };
-        let asked = self.request.parameter("resourceVersion").parse::<u64>().unwrap_or(0);
-        let options = if asked > store.revision() { ListOptions { at: Some(asked), ..options } } else { options };
+        let requested = self.request.parameter("resourceVersion").parse::<u64>().unwrap_or(0);
+        let options =
+            if requested > store.revision() { ListOptions { at: Some(requested), ..options } } else { options };
         let listing = store.list(&self.kind, self.namespace, &options)?;
         if self.request.as_table {
             let table = table::of(&self.kind, &listing.items, list_metadata(&listing), self.view.now);
-            return Ok(Done::Object(200, Arc::new(table)));
+            return Ok(Dispatched::Object(200, Arc::new(table)));
         }
-        Ok(Done::List(self.kind.clone(), listing))
+        Ok(Dispatched::List(self.kind.clone(), listing))
     }
 
-    fn get(&self, store: &Store) -> Result<Done, Refusal> {
+    fn get(&self, store: &Store) -> Result<Dispatched, StatusError> {
         let at = self.read_at()?;
         let found = store.get(&self.kind, self.namespace, self.name, at)?;
         if self.request.as_table {
-            return Ok(Done::Object(200, Arc::new(table::of_one(&self.kind, found, self.view.now))));
+            return Ok(Dispatched::Object(200, Arc::new(table::of_one(&self.kind, found, self.view.now))));
         }
-        Ok(Done::Object(200, found))
+        Ok(Dispatched::Object(200, found))
     }
 
-    fn watch(&self) -> Result<Done, Refusal> {
+    fn watch(&self) -> Result<Dispatched, StatusError> {
         let (labels, fields) = self.selectors()?;
         let from = match self.request.parameter("resourceVersion") {
             "" | "0" => None,
@@ -176,33 +177,33 @@ impl Call<'_> {
             // The real server draws 30 to 60 minutes.
             timeout: Duration::from_secs(timeout.unwrap_or(1800)),
         };
-        Ok(Done::Watch(Box::new(watch)))
+        Ok(Dispatched::Watch(Box::new(watch)))
     }
 
-    fn create(&self, store: &mut Store) -> Result<Done, Refusal> {
-        let made = store.create(&self.kind, self.namespace, self.request.json()?, &self.context())?;
-        Ok(Done::Object(201, made))
+    fn create(&self, store: &mut Store) -> Result<Dispatched, StatusError> {
+        let created = store.create(&self.kind, self.namespace, self.request.json()?, &self.context())?;
+        Ok(Dispatched::Object(201, created))
     }
 
-    fn update(&self, store: &mut Store, part: Part) -> Result<Done, Refusal> {
+    fn update(&self, store: &mut Store, part: Part) -> Result<Dispatched, StatusError> {
         let object = self.request.json()?;
         let before = store.revision();
         let stored = store.update(&self.kind, self.namespace, self.name, object, part, &self.context())?;
-        let made = store.revision() > before && stored.at("/metadata/creationTimestamp").is_some() && {
+        let created = store.revision() > before && stored.at("/metadata/creationTimestamp").is_some() && {
             let last = store.changes_after(before).unwrap_or_default();
             last.iter().any(|change| change.before.is_none() && change.key.name == self.name)
         };
-        Ok(Done::Object(if made { 201 } else { 200 }, stored))
+        Ok(Dispatched::Object(if created { 201 } else { 200 }, stored))
     }
 
-    fn patch(&self, store: &mut Store, part: Part) -> Result<Done, Refusal> {
-        let form = Form::of(&self.request.content_type, self.kind.custom)?;
+    fn patch(&self, store: &mut Store, part: Part) -> Result<Dispatched, StatusError> {
+        let form = PatchType::of(&self.request.content_type, self.kind.custom)?;
         let patch = self.request.json()?;
         let stored = store.patch(&self.kind, self.namespace, self.name, form, &patch, part, &self.context())?;
-        Ok(Done::Object(200, stored))
+        Ok(Dispatched::Object(200, stored))
     }
 
-    fn delete(&self, store: &mut Store) -> Result<Done, Refusal> {
+    fn delete(&self, store: &mut Store) -> Result<Dispatched, StatusError> {
         let body = if self.request.is_empty() { None } else { Some(self.request.json()?) };
         let mut options = DeleteOptions::of(body.as_ref());
         if let Ok(seconds) = self.request.parameter("gracePeriodSeconds").parse() {
@@ -218,28 +219,28 @@ impl Call<'_> {
                 {
                     map.insert("group".to_owned(), json!(self.kind.group));
                 }
-                Done::Success(200, details)
+                Dispatched::Success(200, details)
             }
-            other => Done::Object(200, Arc::clone(other.object())),
+            other => Dispatched::Object(200, Arc::clone(other.object())),
         })
     }
 
-    fn evict(&self, store: &mut Store) -> Result<Done, EvictionRefused> {
+    fn evict(&self, store: &mut Store) -> Result<Dispatched, EvictionRefused> {
         let eviction = self.request.json()?;
         if self.request.parameter("fieldValidation") == "Strict"
             && let Some(field) = super::evict::unknown_field(&eviction)
         {
             let message = format!("strict decoding error: unknown field \"{field}\"");
-            return Err(Refusal::bad_request(message).into());
+            return Err(StatusError::bad_request(message).into());
         }
         store.evict(self.namespace, self.name, &eviction, &self.context())?;
-        Ok(Done::Success(201, Value::Null))
+        Ok(Dispatched::Success(201, Value::Null))
     }
 }
 
-fn parse_revision(text: &str) -> Result<u64, Refusal> {
+fn parse_revision(text: &str) -> Result<u64, StatusError> {
     text.parse().map_err(|_| {
-        Refusal::bad_request(format!(
+        StatusError::bad_request(format!(
             "resourceVersion: Invalid value: \"{text}\": strconv.ParseUint: parsing \"{text}\": invalid syntax"
         ))
     })

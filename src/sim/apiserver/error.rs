@@ -6,7 +6,7 @@ use super::kinds::Kind;
 
 /// A refusal.
 #[derive(Debug, Clone, PartialEq, thiserror::Error)]
-pub enum Refusal {
+pub enum StatusError {
     /// A `Status` object.
     #[error("{} {}: {message}", code, reason)]
     Status {
@@ -27,7 +27,7 @@ pub enum Refusal {
     Overloaded,
 }
 
-impl Refusal {
+impl StatusError {
     /// A refusal without details.
     #[must_use]
     pub fn new(code: u16, reason: &'static str, message: impl Into<String>) -> Self {
@@ -138,7 +138,7 @@ impl Refusal {
 
     /// 403 of a budget that is in no state to be spent; it names the resource in the singular.
     #[must_use]
-    pub fn budget_unfit(name: &str, why: &str) -> Self {
+    pub fn budget_forbidden(name: &str, why: &str) -> Self {
         let message = format!("poddisruptionbudget.policy \"{name}\" is forbidden: {why}");
         let mut refusal = Self::new(403, "Forbidden", message);
         if let Self::Status { details, .. } = &mut refusal {

@@ -7,25 +7,25 @@ use std::time::Duration;
 use serde_json::{Value, json};
 
 use super::delete::DeleteOptions;
-use super::error::Refusal;
+use super::error::StatusError;
 use super::kinds::Kind;
 use super::object::At as _;
 use super::select::Labels;
-use super::webhook::Guarded;
+use super::webhook::EvictionReview;
 use super::{Context, ObjectKey, Store, object};
 
 /// The answer of an eviction that was refused, and how long the real server takes to give it.
 #[derive(Debug, Clone, PartialEq)]
 pub struct EvictionRefused {
     /// The answer.
-    pub refusal: Refusal,
+    pub error: StatusError,
     /// 20 tries of 500 ms before the 409 of a pod whose budgets are not asked (measured: 9.99 s), else zero.
     pub delay: Duration,
 }
 
-impl From<Refusal> for EvictionRefused {
-    fn from(refusal: Refusal) -> Self {
-        Self { refusal, delay: Duration::ZERO }
+impl From<StatusError> for EvictionRefused {
+    fn from(refusal: StatusError) -> Self {
+        Self { error: refusal, delay: Duration::ZERO }
     }
 }
 
@@ -44,30 +44,30 @@ impl Store {
         eviction: &Value,
         context: &Context,
     ) -> Result<(), EvictionRefused> {
-        let kind = self.kinds.find("", "v1", "pods").cloned().ok_or(Refusal::UnknownPath)?;
-        let ends =
+        let kind = self.kinds.find("", "v1", "pods").cloned().ok_or(StatusError::UnknownPath)?;
+        let terminating =
             self.object(&ObjectKey::new("", "namespaces", "", namespace)).is_some_and(|it| object::is_deleting(it));
-        if ends {
-            return Err(Refusal::namespace_terminating(&kind, name, namespace).into());
+        if terminating {
+            return Err(StatusError::namespace_terminating(&kind, name, namespace).into());
         }
-        let said = object::name(eviction);
-        if !said.is_empty() && said != name {
-            return Err(Refusal::bad_request("name in URL does not match name in Eviction object").into());
+        let body_name = object::name(eviction);
+        if !body_name.is_empty() && body_name != name {
+            return Err(StatusError::bad_request("name in URL does not match name in Eviction object").into());
         }
         let options = DeleteOptions::of(eviction.get("deleteOptions"));
         let dry_run = options.dry_run || context.dry_run;
-        let asked = Guarded { namespace, name, dry_run };
+        let asked = EvictionReview { namespace, name, dry_run };
         let pod = self.object(&ObjectKey::pod(namespace, name)).cloned();
-        self.webhooks.ask(&asked, pod.as_deref())?;
+        self.webhooks.review(&asked, pod.as_deref())?;
         let pod = self.get(&kind, namespace, name, None)?;
         if ignores_budgets(&pod) {
             let checked = options.check(&kind, &pod);
             if let Err(refusal) = checked {
                 let delay = if options.revision.is_none() { Duration::from_millis(9990) } else { Duration::ZERO };
-                return Err(EvictionRefused { refusal, delay });
+                return Err(EvictionRefused { error: refusal, delay });
             }
         } else {
-            self.ask_budgets(&kind, &pod, &options, dry_run, context)?;
+            self.check_budgets(&kind, &pod, &options, dry_run, context)?;
         }
         if dry_run {
             return Ok(());
@@ -85,32 +85,32 @@ impl Store {
     }
 
     /// Budgets first, preconditions after them: a stale uid gets its 409 when the budget is spent already (measured).
-    fn ask_budgets(
+    fn check_budgets(
         &mut self,
         kind: &Kind,
         pod: &Value,
         options: &DeleteOptions,
         dry_run: bool,
         context: &Context,
-    ) -> Result<(), Refusal> {
+    ) -> Result<(), StatusError> {
         match self.budgets(object::namespace(pod), pod).as_slice() {
             [] => options.check(kind, pod),
             [budget] => {
-                if !is_free(budget, pod) {
-                    self.spend(budget, pod, dry_run, context)?;
+                if !is_exempt(budget, pod) {
+                    self.consume_disruption(budget, pod, dry_run, context)?;
                     return options.check(kind, pod);
                 }
                 // The pod must still be what it was when it was found free; a client that named no resourceVersion is
                 // told to come again, whatever precondition failed.
                 options.check(kind, pod).map_err(|refusal| match options.revision {
-                    None => Refusal::budget(&processed(object::name(budget)), 10),
+                    None => StatusError::budget(&still_processing_message(object::name(budget)), 10),
                     Some(_) => refusal,
                 })
             }
             _ => {
                 let message =
                     "This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.";
-                Err(Refusal::new(500, "", message))
+                Err(StatusError::new(500, "", message))
             }
         }
     }
@@ -126,12 +126,18 @@ impl Store {
     }
 
     /// Asks the one budget of a pod; takes one disruption from it where it counts.
-    fn spend(&mut self, budget: &Arc<Value>, pod: &Value, dry_run: bool, context: &Context) -> Result<(), Refusal> {
+    fn consume_disruption(
+        &mut self,
+        budget: &Arc<Value>,
+        pod: &Value,
+        dry_run: bool,
+        context: &Context,
+    ) -> Result<(), StatusError> {
         let number = |pointer: &str| budget.at(pointer).and_then(Value::as_i64).unwrap_or(0);
         let (healthy, desired) = (number("/status/currentHealthy"), number("/status/desiredHealthy"));
         let name = object::name(budget);
         if number("/status/observedGeneration") < number("/metadata/generation") {
-            return Err(Refusal::budget(&processed(name), 10));
+            return Err(StatusError::budget(&still_processing_message(name), 10));
         }
         let allowed = number("/status/disruptionsAllowed");
         let disrupted = budget.at("/status/disruptedPods").and_then(Value::as_object).map_or(0, serde_json::Map::len);
@@ -141,10 +147,10 @@ impl Store {
             } else {
                 "DisruptedPods map too big - too many evictions not confirmed by PDB controller"
             };
-            return Err(Refusal::budget_unfit(name, why));
+            return Err(StatusError::budget_forbidden(name, why));
         }
         if allowed == 0 {
-            return Err(Refusal::budget(&spent(budget, healthy, desired), 0));
+            return Err(StatusError::budget(&exhausted_message(budget, healthy, desired), 0));
         }
         if !dry_run {
             let key = ObjectKey::new("policy", "poddisruptionbudgets", object::namespace(budget), name);
@@ -165,7 +171,7 @@ impl Store {
 }
 
 /// Whether an unready pod goes without its budget: it counts towards nothing that the budget keeps.
-fn is_free(budget: &Value, pod: &Value) -> bool {
+fn is_exempt(budget: &Value, pod: &Value) -> bool {
     let number = |pointer: &str| budget.at(pointer).and_then(Value::as_i64).unwrap_or(0);
     let (healthy, desired) = (number("/status/currentHealthy"), number("/status/desiredHealthy"));
     if object::is_true(pod, "Ready") {
@@ -179,12 +185,12 @@ fn is_free(budget: &Value, pod: &Value) -> bool {
     }
 }
 
-fn processed(budget: &str) -> String {
+fn still_processing_message(budget: &str) -> String {
     format!("The disruption budget {budget} is still being processed by the server.")
 }
 
 /// Why a budget lets nobody go.
-fn spent(budget: &Value, healthy: i64, desired: i64) -> String {
+fn exhausted_message(budget: &Value, healthy: i64, desired: i64) -> String {
     let name = object::name(budget);
     let no = format!("The disruption budget {name} does not allow evicting pods currently");
     let condition = object::condition(budget, "DisruptionAllowed");

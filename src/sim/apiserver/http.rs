@@ -7,11 +7,11 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::json;
 
-use super::dispatch::{self, View};
-use super::error::Refusal;
+use super::dispatch::{self, ServerView};
+use super::error::StatusError;
 use super::object::At as _;
-use super::proxy::{self, Cell};
-use super::request::{Answer, Request, Target};
+use super::proxy::{self, KubeletPath};
+use super::request::{Request, ServerResponse, Target};
 use super::service::ApiService;
 use super::{ObjectKey, Resource, Store, object};
 use crate::clock::Clock;
@@ -46,7 +46,7 @@ pub struct Server {
     /// The revision that every read sees (see [`View::read_at`]).
     pub read_at: Option<u64>,
     /// Raised to end all watches.
-    pub stream: u64,
+    pub watch_epoch: u64,
     /// Whether its node is down.
     pub down: bool,
 }
@@ -60,7 +60,7 @@ impl Server {
 }
 
 /// Whether a caller may do something: user, request.
-pub type Allow = Arc<dyn Fn(&str, &Request) -> bool + Send + Sync>;
+pub type Authorizer = Arc<dyn Fn(&str, &Request) -> bool + Send + Sync>;
 
 /// All that the API servers share.
 pub struct Inner {
@@ -69,7 +69,7 @@ pub struct Inner {
     /// The API servers.
     pub servers: Vec<Server>,
     /// Paths from an API server to a node's kubelet that are not whole.
-    pub cells: BTreeMap<(usize, String), Cell>,
+    pub paths: BTreeMap<(usize, String), KubeletPath>,
     /// Resources whose storage a server has not started yet, as just after the creation of their definition.
     pub initializing: BTreeSet<(usize, Resource)>,
     /// Nodes whose kubelet is down.
@@ -79,27 +79,27 @@ pub struct Inner {
     /// Trace.
     pub trace: Trace,
     /// Rights; none allows everything.
-    pub allow: Option<Allow>,
+    pub allow: Option<Authorizer>,
     /// What each request costs the one machine that all API servers share; zero is a machine that is never busy.
-    pub work: Duration,
+    pub request_cost: Duration,
     /// Until when that machine is busy.
     pub(super) busy_until: Timestamp,
 }
 
 impl Inner {
     /// Counts what befell the world, its people or the service's processes, if a record is not over.
-    pub(crate) fn happened(&mut self, kind: FaultKind) {
+    pub(crate) fn count_fault(&mut self, kind: FaultKind) {
         let over = |record: &serde_json::Value| {
             matches!(object::text(record, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
         };
         if self.store.all("maint.dev", "maintenances").any(|record| !over(record)) {
-            self.faults.happened(kind);
+            self.faults.count_fault(kind);
         }
     }
 
     /// Takes the machine for one request: how long until it is served.
     pub(super) fn queue(&mut self, now: Timestamp) -> Duration {
-        let done = self.busy_until.max(now) + SignedDuration::try_from(self.work).unwrap_or_default();
+        let done = self.busy_until.max(now) + SignedDuration::try_from(self.request_cost).unwrap_or_default();
         self.busy_until = done;
         Duration::try_from(done.duration_since(now)).unwrap_or_default()
     }
@@ -126,13 +126,13 @@ impl Cluster {
         let inner = Inner {
             store: Store::new(seed, clock.now()),
             servers: (0..servers).map(server).collect(),
-            cells: BTreeMap::new(),
+            paths: BTreeMap::new(),
             initializing: BTreeSet::new(),
             kubelets_down: BTreeSet::new(),
             faults: Faults::default(),
             trace: Trace::default(),
             allow: None,
-            work: Duration::ZERO,
+            request_cost: Duration::ZERO,
             busy_until: Timestamp::MIN,
         };
         Arc::new(Self { inner: Mutex::new(inner), clock })
@@ -173,7 +173,7 @@ impl Cluster {
         let mut inner = self.lock();
         if let Some(server) = inner.servers.get_mut(server) {
             server.cut = cut;
-            server.stream += 1;
+            server.watch_epoch += 1;
         }
         inner.store.wake_all();
     }
@@ -182,7 +182,7 @@ impl Cluster {
     pub fn drop_watches(&self, server: usize) {
         let mut inner = self.lock();
         if let Some(server) = inner.servers.get_mut(server) {
-            server.stream += 1;
+            server.watch_epoch += 1;
         }
         inner.store.wake_all();
     }
@@ -213,7 +213,7 @@ impl Inner {
     }
 
     /// What stands before the store: rights, and storage that has not started yet.
-    pub(crate) fn admit(&self, index: usize, user: &str, request: &Request) -> Result<(), Refusal> {
+    pub(crate) fn admit(&self, index: usize, user: &str, request: &Request) -> Result<(), StatusError> {
         if self.allow.as_ref().is_some_and(|allow| !allow(user, request)) {
             return Err(forbidden(user, request));
         }
@@ -222,23 +222,29 @@ impl Inner {
                 if !self.initializing.is_empty()
                     && self.initializing.contains(&(index, Resource::new(group, resource))) =>
             {
-                Err(Refusal::throttled("storage is (re)initializing"))
+                Err(StatusError::throttled("storage is (re)initializing"))
             }
             _ => Ok(()),
         }
     }
 
     /// What an API server sees.
-    pub(crate) fn view(&self, index: usize, now: jiff::Timestamp) -> View {
+    pub(crate) fn view(&self, index: usize, now: jiff::Timestamp) -> ServerView {
         let server = self.servers.get(index);
-        View {
+        ServerView {
             now,
             cached_at: server.and_then(|server| server.cached_at),
             read_at: server.and_then(|server| server.read_at),
         }
     }
 
-    pub(super) fn answer(&mut self, index: usize, user: &str, request: &Request, now: jiff::Timestamp) -> Answer {
+    pub(super) fn respond(
+        &mut self,
+        index: usize,
+        user: &str,
+        request: &Request,
+        now: jiff::Timestamp,
+    ) -> ServerResponse {
         if let Err(refusal) = self.admit(index, user, request) {
             return refusal.into();
         }
@@ -253,42 +259,42 @@ impl Inner {
             "/readyz" | "/livez" | "/healthz" => self.readyz(index),
             _ => {
                 let view = self.view(index, now);
-                dispatch::answer(&mut self.store, request, &view)
+                dispatch::respond(&mut self.store, request, &view)
             }
         }
     }
 
     /// What an API server says of itself.
-    pub(crate) fn readyz(&self, index: usize) -> Answer {
+    pub(crate) fn readyz(&self, index: usize) -> ServerResponse {
         if self.servers.get(index).is_some_and(|server| server.ready) {
-            return Answer::text(200, "ok");
+            return ServerResponse::text(200, "ok");
         }
-        Answer::text(500, "[+]ping ok\n[-]etcd failed: reason withheld\nreadyz check failed\n")
+        ServerResponse::text(500, "[+]ping ok\n[-]etcd failed: reason withheld\nreadyz check failed\n")
     }
 
     /// What an API server answers for a path of a node's kubelet.
-    pub(crate) fn proxied(&self, server: usize, node: &str, tail: &str, upgrade: bool) -> Answer {
+    pub(crate) fn proxied(&self, server: usize, node: &str, tail: &str, upgrade: bool) -> ServerResponse {
         let Some(found) = self.store.object(&ObjectKey::node(node)) else {
             let kind = self.store.kinds().find("", "v1", "nodes");
-            return kind.map_or(Refusal::UnknownPath, |kind| Refusal::not_found(kind, node)).into();
+            return kind.map_or(StatusError::UnknownPath, |kind| StatusError::not_found(kind, node)).into();
         };
         let addresses = found.at("/status/addresses").and_then(serde_json::Value::as_array);
         let internal = addresses
             .and_then(|list| list.iter().find(|entry| object::text(entry, "/type") == "InternalIP"))
             .map_or("", |entry| object::text(entry, "/address"));
         let cell = if self.kubelets_down.contains(node) {
-            Cell::Cut
+            KubeletPath::Cut
         } else {
-            self.cells.get(&(server, node.to_owned())).copied().unwrap_or_default()
+            self.paths.get(&(server, node.to_owned())).copied().unwrap_or_default()
         };
-        proxy::answer(cell, tail, upgrade, internal)
+        proxy::respond(cell, tail, upgrade, internal)
     }
 }
 
-fn forbidden(user: &str, request: &Request) -> Refusal {
+fn forbidden(user: &str, request: &Request) -> StatusError {
     let Target::Resource { group, resource, namespace, name, subresource, .. } = &request.target else {
         let message = format!("forbidden: User \"{user}\" cannot {} path \"{}\"", request.verb(), request.path);
-        return Refusal::new(403, "Forbidden", message);
+        return StatusError::new(403, "Forbidden", message);
     };
     let qualified = if group.is_empty() { resource.clone() } else { format!("{resource}.{group}") };
     let subject = if name.is_empty() { qualified } else { format!("{qualified} \"{name}\"") };
@@ -302,8 +308,8 @@ fn forbidden(user: &str, request: &Request) -> Refusal {
         "{subject} is forbidden: User \"{user}\" cannot {} resource \"{what}\" in API group \"{group}\" {place}",
         request.verb()
     );
-    let mut refusal = Refusal::new(403, "Forbidden", message);
-    if let Refusal::Status { details, .. } = &mut refusal {
+    let mut refusal = StatusError::new(403, "Forbidden", message);
+    if let StatusError::Status { details, .. } = &mut refusal {
         if !name.is_empty() {
             details.insert("name".to_owned(), json!(name));
         }

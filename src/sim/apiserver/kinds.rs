@@ -133,7 +133,7 @@ impl Kinds {
     }
 
     /// Serves no version of a custom resource any more.
-    pub fn forget(&mut self, group: &str, resource: &str) {
+    pub fn unregister(&mut self, group: &str, resource: &str) {
         self.0.retain(|_, kind| !(kind.custom && kind.group == group && kind.resource == resource));
     }
 

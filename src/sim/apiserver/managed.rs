@@ -40,7 +40,7 @@ pub fn track(old: Option<&Value>, new: &mut Value, manager: &str, now: Timestamp
 }
 
 /// The first entry of a new Node: whoever made it owns its labels and annotations.
-pub fn begin(node: &mut Value, manager: &str, now: Timestamp) {
+pub fn init(node: &mut Value, manager: &str, now: Timestamp) {
     if node.at("/metadata/managedFields").is_some() {
         return;
     }

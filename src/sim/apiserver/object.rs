@@ -198,7 +198,7 @@ pub fn set_condition(
 }
 
 /// Sets the heartbeat of a condition.
-pub fn beat(object: &mut Value, kind: &str, now: Timestamp) {
+pub fn set_heartbeat(object: &mut Value, kind: &str, now: Timestamp) {
     let conditions = map(object, "status").get_mut("conditions").and_then(Value::as_array_mut);
     for entry in conditions.into_iter().flatten() {
         if entry.get("type").and_then(Value::as_str) == Some(kind)
@@ -224,7 +224,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_look_is_what_a_json_pointer_says() {
+    fn at_matches_json_pointer() {
         let object = json!({"a": {"b": [1, {"c": null}], "": 2, "x/y": 3, "m~n": 4}});
         for pointer in
             ["", "/", "/a", "/a/", "/a/b/0", "/a/b/1/c", "/a/b/2", "/a/b/x", "/a/x~1y", "/a/m~0n", "/a/b/0/z", "a"]

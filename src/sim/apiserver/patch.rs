@@ -3,11 +3,11 @@
 use json_patch::PatchOperation;
 use serde_json::{Map, Value};
 
-use super::error::Refusal;
+use super::error::StatusError;
 
 /// The form of a patch, from its content type.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Form {
+pub enum PatchType {
     /// `application/json-patch+json`
     Json,
     /// `application/merge-patch+json`
@@ -16,17 +16,17 @@ pub enum Form {
     Strategic,
 }
 
-impl Form {
+impl PatchType {
     /// From a content type.
     ///
     /// # Errors
     /// 415 for any other, server-side apply among them: nothing here needs it.
-    pub fn of(content_type: &str, custom: bool) -> Result<Self, Refusal> {
+    pub fn of(content_type: &str, custom: bool) -> Result<Self, StatusError> {
         match content_type.split(';').next().unwrap_or_default().trim() {
             "application/json-patch+json" => Ok(Self::Json),
             "application/merge-patch+json" => Ok(Self::Merge),
             "application/strategic-merge-patch+json" if !custom => Ok(Self::Strategic),
-            other => Err(Refusal::new(
+            other => Err(StatusError::new(
                 415,
                 "UnsupportedMediaType",
                 format!(
@@ -41,7 +41,7 @@ impl Form {
     ///
     /// # Errors
     /// 422 if a JSON patch does not apply, 400 if the patch itself is none.
-    pub fn apply(self, object: &Value, patch: &Value) -> Result<Value, Refusal> {
+    pub fn apply(self, object: &Value, patch: &Value) -> Result<Value, StatusError> {
         let mut object = object.clone();
         match self {
             Self::Json => json(&mut object, patch)?,
@@ -67,9 +67,9 @@ fn strategic(target: &mut Value, patch: &Value, field: &str) {
     match (&mut *target, patch) {
         (Value::Object(map), Value::Object(changes)) => {
             if changes.get("$patch").and_then(Value::as_str) == Some("replace") {
-                let mut whole = changes.clone();
-                whole.remove("$patch");
-                *target = Value::Object(whole);
+                let mut replacement = changes.clone();
+                replacement.remove("$patch");
+                *target = Value::Object(replacement);
                 return;
             }
             for (key, value) in changes {
@@ -110,11 +110,11 @@ fn strategic(target: &mut Value, patch: &Value, field: &str) {
     }
 }
 
-fn json(object: &mut Value, patch: &Value) -> Result<(), Refusal> {
+fn json(object: &mut Value, patch: &Value) -> Result<(), StatusError> {
     let Value::Array(operations) = patch else {
-        return Err(Refusal::bad_request("error decoding patch: json: cannot unmarshal object into Go value"));
+        return Err(StatusError::bad_request("error decoding patch: json: cannot unmarshal object into Go value"));
     };
-    operations.iter().try_for_each(|operation| apply_operation(object, operation)).ok_or_else(Refusal::patch_failed)
+    operations.iter().try_for_each(|operation| apply_operation(object, operation)).ok_or_else(StatusError::patch_failed)
 }
 
 /// Applies one operation. The API server differs from RFC 6902 in two ways: a missing `value` is null, and a test for
@@ -140,7 +140,7 @@ mod tests {
         let object = json!({"metadata": {"annotations": {"a/b": "x"}}, "list": [1, 2]});
         let k = "/metadata/annotations/a~1b";
         let n = "/metadata/annotations/new";
-        for (row, patch, wanted) in [
+        for (row, patch, expected) in [
             (
                 "test and replace",
                 json!([{"op": "test", "path": k, "value": "x"}, {"op": "replace", "path": k, "value": "y"}]),
@@ -162,8 +162,8 @@ mod tests {
             ("beyond the end", json!([{"op": "add", "path": "/list/9", "value": 3}]), 422),
             ("no patch", json!({"a": 1}), 400),
         ] {
-            let code = Form::Json.apply(&object, &patch).map_or_else(|refusal| refusal.code(), |_| 200);
-            assert_eq!(code, wanted, "{row}");
+            let code = PatchType::Json.apply(&object, &patch).map_or_else(|refusal| refusal.code(), |_| 200);
+            assert_eq!(code, expected, "{row}");
         }
     }
 
@@ -172,16 +172,16 @@ mod tests {
         let node =
             json!({"status": {"conditions": [{"type": "Ready", "status": "True"}, {"type": "X", "status": "True"}]}});
         let patch = json!({"status": {"conditions": [{"type": "Ready", "status": "False"}]}});
-        let merged = Form::Merge.apply(&node, &patch).expect("a patch");
+        let merged = PatchType::Merge.apply(&node, &patch).expect("a patch");
         assert_eq!(merged, patch);
-        let strategic = Form::Strategic.apply(&node, &patch).expect("a patch");
+        let strategic = PatchType::Strategic.apply(&node, &patch).expect("a patch");
         assert_eq!(strategic.pointer("/status/conditions/0/status"), Some(&json!("False")));
         assert_eq!(strategic.pointer("/status/conditions/1/type"), Some(&json!("X")));
-        let removed = Form::Merge.apply(&json!({"a": {"b": 1, "c": 2}}), &json!({"a": {"b": null}}));
+        let removed = PatchType::Merge.apply(&json!({"a": {"b": 1, "c": 2}}), &json!({"a": {"b": null}}));
         assert_eq!(removed, Ok(json!({"a": {"c": 2}})));
-        assert_eq!(Form::of("application/apply-patch+yaml", false).map_err(|refusal| refusal.code()), Err(415));
+        assert_eq!(PatchType::of("application/apply-patch+yaml", false).map_err(|refusal| refusal.code()), Err(415));
         assert_eq!(
-            Form::of("application/strategic-merge-patch+json", true).map_err(|refusal| refusal.code()),
+            PatchType::of("application/strategic-merge-patch+json", true).map_err(|refusal| refusal.code()),
             Err(415)
         );
     }

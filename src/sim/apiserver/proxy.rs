@@ -4,17 +4,17 @@ use std::time::Duration;
 
 use serde_json::json;
 
-use super::error::Refusal;
-use super::request::Answer;
+use super::error::StatusError;
+use super::request::ServerResponse;
 
 /// What the path of one API server to one kubelet is like.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub enum Cell {
+pub enum KubeletPath {
     /// Whole, and the kubelet is healthy.
     #[default]
-    Whole,
+    Healthy,
     /// New connections fail, an old one in the pool still answers: the plain GET lies.
-    CutLiveKept,
+    PooledOnly,
     /// No connection at all; a kubelet that is down looks the same.
     Cut,
     /// Whole, but the kubelet says that it is sick.
@@ -28,7 +28,7 @@ const HANG_SECONDS: u64 = 44;
 
 /// Answers `GET nodes/N/proxy/TAIL` for a node that exists; `address` is the kubelet's.
 #[must_use]
-pub fn answer(cell: Cell, tail: &str, upgrade: bool, address: &str) -> Answer {
+pub fn respond(cell: KubeletPath, tail: &str, upgrade: bool, address: &str) -> ServerResponse {
     if upgrade { fresh(cell, tail, address) } else { pooled(cell, tail, address) }
 }
 
@@ -37,48 +37,50 @@ fn dial_error(address: &str) -> String {
 }
 
 /// An upgrade request: dialled anew, each time.
-fn fresh(cell: Cell, tail: &str, address: &str) -> Answer {
+fn fresh(cell: KubeletPath, tail: &str, address: &str) -> ServerResponse {
     match cell {
-        Cell::Whole | Cell::Unhealthy if tail == "healthz" && cell == Cell::Whole => {
+        KubeletPath::Healthy | KubeletPath::Unhealthy if tail == "healthz" && cell == KubeletPath::Healthy => {
             plain_status(500, "", "invalid upgrade response: status code 200")
         }
-        Cell::Whole | Cell::Unhealthy => {
+        KubeletPath::Healthy | KubeletPath::Unhealthy => {
             let (code, text) = if tail == "healthz" { (500, UNHEALTHY) } else { (404, "404 page not found\n") };
             // Passed on raw from the kubelet: that there is no Audit-Id is what tells it apart.
-            Answer { audit_id: false, ..Answer::text(code, text) }
+            ServerResponse { audit_id: false, ..ServerResponse::text(code, text) }
         }
-        Cell::Cut | Cell::CutLiveKept => {
+        KubeletPath::Cut | KubeletPath::PooledOnly => {
             plain_status(500, "", &format!("error dialing backend: {}", dial_error(address)))
         }
-        Cell::Hang => Answer { delay: None, ..Answer::text(500, "") },
+        KubeletPath::Hang => ServerResponse { delay: None, ..ServerResponse::text(500, "") },
     }
 }
 
 const UNHEALTHY: &str = "[+]ping ok\n[+]log ok\n[-]syncloop failed: reason withheld\nhealthz check failed\n";
 
 /// A plain GET: over whatever connection the API server still has.
-fn pooled(cell: Cell, tail: &str, address: &str) -> Answer {
+fn pooled(cell: KubeletPath, tail: &str, address: &str) -> ServerResponse {
     match cell {
-        Cell::Whole | Cell::CutLiveKept if tail == "healthz" => Answer::text(200, "ok"),
-        Cell::Unhealthy if tail == "healthz" => Answer::text(500, UNHEALTHY),
-        Cell::Whole | Cell::CutLiveKept | Cell::Unhealthy => Answer::text(404, "404 page not found\n"),
-        Cell::Cut => {
+        KubeletPath::Healthy | KubeletPath::PooledOnly if tail == "healthz" => ServerResponse::text(200, "ok"),
+        KubeletPath::Unhealthy if tail == "healthz" => ServerResponse::text(500, UNHEALTHY),
+        KubeletPath::Healthy | KubeletPath::PooledOnly | KubeletPath::Unhealthy => {
+            ServerResponse::text(404, "404 page not found\n")
+        }
+        KubeletPath::Cut => {
             let message = format!("error trying to reach service: {}", dial_error(address));
             plain_status(503, "ServiceUnavailable", &message)
         }
-        Cell::Hang => {
+        KubeletPath::Hang => {
             let message = "error trying to reach service: http2: client connection lost";
             plain_status(503, "ServiceUnavailable", message).after(Duration::from_secs(HANG_SECONDS))
         }
     }
 }
 
-fn plain_status(code: u16, reason: &'static str, message: &str) -> Answer {
-    let mut body = Refusal::new(code, reason, message).body().unwrap_or_default();
+fn plain_status(code: u16, reason: &'static str, message: &str) -> ServerResponse {
+    let mut body = StatusError::new(code, reason, message).body().unwrap_or_default();
     if let Some(map) = body.as_object_mut() {
         map.insert("metadata".to_owned(), json!({}));
     }
-    Answer::json(code, &body)
+    ServerResponse::json(code, &body)
 }
 
 #[cfg(test)]
@@ -86,21 +88,21 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_measured_table() {
+    fn responses_match_a_real_cluster() {
         for (cell, tail, upgrade, code, audit_id, delay) in [
-            (Cell::Whole, "healthz", false, 200, true, Some(0)),
-            (Cell::Whole, "healthz", true, 500, true, Some(0)),
-            (Cell::Whole, "maint-probe", true, 404, false, Some(0)),
-            (Cell::CutLiveKept, "healthz", false, 200, true, Some(0)),
-            (Cell::CutLiveKept, "maint-probe", true, 500, true, Some(0)),
-            (Cell::Cut, "healthz", false, 503, true, Some(0)),
-            (Cell::Cut, "maint-probe", true, 500, true, Some(0)),
-            (Cell::Unhealthy, "healthz", false, 500, true, Some(0)),
-            (Cell::Unhealthy, "maint-probe", true, 404, false, Some(0)),
-            (Cell::Hang, "healthz", false, 503, true, Some(44)),
-            (Cell::Hang, "maint-probe", true, 500, true, None),
+            (KubeletPath::Healthy, "healthz", false, 200, true, Some(0)),
+            (KubeletPath::Healthy, "healthz", true, 500, true, Some(0)),
+            (KubeletPath::Healthy, "maint-probe", true, 404, false, Some(0)),
+            (KubeletPath::PooledOnly, "healthz", false, 200, true, Some(0)),
+            (KubeletPath::PooledOnly, "maint-probe", true, 500, true, Some(0)),
+            (KubeletPath::Cut, "healthz", false, 503, true, Some(0)),
+            (KubeletPath::Cut, "maint-probe", true, 500, true, Some(0)),
+            (KubeletPath::Unhealthy, "healthz", false, 500, true, Some(0)),
+            (KubeletPath::Unhealthy, "maint-probe", true, 404, false, Some(0)),
+            (KubeletPath::Hang, "healthz", false, 503, true, Some(44)),
+            (KubeletPath::Hang, "maint-probe", true, 500, true, None),
         ] {
-            let found = answer(cell, tail, upgrade, "10.0.0.1");
+            let found = respond(cell, tail, upgrade, "10.0.0.1");
             let row = format!("{cell:?} {tail} upgrade {upgrade}");
             assert_eq!((found.code, found.delay.map(|delay| delay.as_secs())), (code, delay), "{row}");
             assert_eq!(found.audit_id, audit_id, "{row}");

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::error::Refusal;
+use super::error::StatusError;
 use super::kinds::Kind;
 use super::select::{Fields, Labels};
 use super::{Objects, Store};
@@ -42,7 +42,7 @@ impl Store {
     ///
     /// # Errors
     /// 410 for a revision that is forgotten, 504 for one that is not there yet, 400 for a bad token.
-    pub fn list(&self, kind: &Kind, namespace: &str, options: &ListOptions) -> Result<Listing, Refusal> {
+    pub fn list(&self, kind: &Kind, namespace: &str, options: &ListOptions) -> Result<Listing, StatusError> {
         let (at, start) = match &options.token {
             None => (options.at, None),
             Some(token) => {
@@ -79,14 +79,14 @@ impl Store {
             items.push(Arc::clone(object));
         }
         let token = last.filter(|_| remaining > 0).map(|(ns, name)| format!("{revision}_{ns}_{name}"));
-        let told = remaining > 0 && options.labels.is_empty() && options.fields.is_empty();
-        Ok(Listing { revision, items, token, remaining: told.then_some(remaining) })
+        let report_remaining = remaining > 0 && options.labels.is_empty() && options.fields.is_empty();
+        Ok(Listing { revision, items, token, remaining: report_remaining.then_some(remaining) })
     }
 
     /// The objects of a kind as they were at a revision: newer changes undone, newest first.
-    fn objects_at(&self, kind: &Kind, revision: u64) -> Result<Objects, Refusal> {
+    fn objects_at(&self, kind: &Kind, revision: u64) -> Result<Objects, StatusError> {
         if revision < self.oldest {
-            return Err(Refusal::expired(revision, self.oldest));
+            return Err(StatusError::expired(revision, self.oldest));
         }
         let resource = kind.stored_as();
         let mut objects = self.objects.get(&resource).cloned().unwrap_or_default();
@@ -106,29 +106,32 @@ impl Store {
     ///
     /// # Errors
     /// 404; 410 for a revision that is forgotten.
-    pub fn get(&self, kind: &Kind, namespace: &str, name: &str, at: Option<u64>) -> Result<Arc<Value>, Refusal> {
+    pub fn get(&self, kind: &Kind, namespace: &str, name: &str, at: Option<u64>) -> Result<Arc<Value>, StatusError> {
         let place = (namespace.to_owned(), name.to_owned());
         let found = match at {
             Some(revision) if revision < self.revision => self.objects_at(kind, revision)?.get(&place).cloned(),
             _ => self.objects.get(&kind.stored_as()).and_then(|objects| objects.get(&place)).cloned(),
         };
-        found.ok_or_else(|| Refusal::not_found(kind, name))
+        found.ok_or_else(|| StatusError::not_found(kind, name))
     }
 }
 
-fn parse_token(token: &str) -> Result<(u64, (String, String)), Refusal> {
+fn parse_token(token: &str) -> Result<(u64, (String, String)), StatusError> {
     let mut parts = token.splitn(3, '_');
     let revision = parts.next().and_then(|text| text.parse().ok());
     match (revision, parts.next(), parts.next()) {
         (Some(revision), Some(namespace), Some(name)) => Ok((revision, (namespace.to_owned(), name.to_owned()))),
-        _ => Err(Refusal::bad_request("continue key is not valid: illegal base64 data at input byte 0")),
+        _ => Err(StatusError::bad_request("continue key is not valid: illegal base64 data at input byte 0")),
     }
 }
 
-fn too_large(asked: u64, current: u64) -> Refusal {
-    let mut refusal =
-        Refusal::new(504, "Timeout", format!("Timeout: Too large resource version: {asked}, current: {current}"));
-    if let Refusal::Status { details, .. } = &mut refusal {
+fn too_large(requested: u64, current: u64) -> StatusError {
+    let mut refusal = StatusError::new(
+        504,
+        "Timeout",
+        format!("Timeout: Too large resource version: {requested}, current: {current}"),
+    );
+    if let StatusError::Status { details, .. } = &mut refusal {
         details.insert(
             "causes".to_owned(),
             json!([{"reason": "ResourceVersionTooLarge", "message": "Too large resource version"}]),

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::error::Refusal;
+use super::error::StatusError;
 use super::watch::WatchRequest;
 
 /// What a path names.
@@ -120,7 +120,7 @@ impl Request {
     pub fn manager(&self) -> String {
         match self.parameter("fieldManager") {
             "" => self.user_agent.split('/').next().unwrap_or_default().to_owned(),
-            said => said.to_owned(),
+            manager => manager.to_owned(),
         }
     }
 
@@ -128,12 +128,12 @@ impl Request {
     ///
     /// # Errors
     /// 400 if it is none.
-    pub fn json(&self) -> Result<Value, Refusal> {
+    pub fn json(&self) -> Result<Value, StatusError> {
         if let Some(document) = &self.document {
             return Ok(Value::clone(document));
         }
         serde_json::from_slice(&self.body)
-            .map_err(|error| Refusal::bad_request(format!("the object provided is unrecognized: {error}")))
+            .map_err(|error| StatusError::bad_request(format!("the object provided is unrecognized: {error}")))
     }
 
     /// The body as JSON to look at; none if it is none.
@@ -194,7 +194,7 @@ pub enum Payload {
 
 /// An answer.
 #[derive(Debug)]
-pub struct Answer {
+pub struct ServerResponse {
     /// HTTP code.
     pub code: u16,
     /// Body.
@@ -207,7 +207,7 @@ pub struct Answer {
     pub delay: Option<Duration>,
 }
 
-impl Answer {
+impl ServerResponse {
     /// JSON.
     #[must_use]
     pub fn json(code: u16, value: &Value) -> Self {
@@ -249,15 +249,15 @@ impl Answer {
     }
 }
 
-impl From<Refusal> for Answer {
-    fn from(refusal: Refusal) -> Self {
-        let mut answer = match refusal.body() {
+impl From<StatusError> for ServerResponse {
+    fn from(refusal: StatusError) -> Self {
+        let mut response = match refusal.body() {
             Some(body) => Self::json(refusal.code(), &body),
             // The plain text ends its line, as Go's `http.Error` has it.
             None => Self::text(refusal.code(), &format!("{refusal}\n")),
         };
-        answer.retry_after = refusal.retry_after();
-        answer
+        response.retry_after = refusal.retry_after();
+        response
     }
 }
 
@@ -273,7 +273,7 @@ mod tests {
 
     #[test]
     fn paths() {
-        for (path, wanted) in [
+        for (path, expected) in [
             ("/api/v1/nodes", Some(("", "nodes", "", "", "", ""))),
             ("/api/v1/nodes/a/proxy/healthz", Some(("", "nodes", "", "a", "proxy", "healthz"))),
             ("/api/v1/namespaces/x", Some(("", "namespaces", "", "x", "", ""))),
@@ -289,8 +289,8 @@ mod tests {
                     Some([group, resource, namespace, name, subresource, tail])
                 }
             };
-            let wanted = wanted.map(|(a, b, c, d, e, f)| [a, b, c, d, e, f].map(str::to_owned));
-            assert_eq!(found, wanted, "{path}");
+            let expected = expected.map(|(a, b, c, d, e, f)| [a, b, c, d, e, f].map(str::to_owned));
+            assert_eq!(found, expected, "{path}");
         }
     }
 }

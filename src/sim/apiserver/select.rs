@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::error::Refusal;
+use super::error::StatusError;
 use super::object::At as _;
 
 /// One requirement on labels.
@@ -23,7 +23,7 @@ impl Labels {
     ///
     /// # Errors
     /// 400 for text that does not parse.
-    pub fn parse(text: &str) -> Result<Self, Refusal> {
+    pub fn parse(text: &str) -> Result<Self, StatusError> {
         split_outside_parentheses(text)
             .into_iter()
             .map(|part| requirement(part.trim()))
@@ -88,8 +88,8 @@ impl Labels {
 
 fn split_outside_parentheses(text: &str) -> Vec<&str> {
     let (mut parts, mut depth, mut start) = (Vec::new(), 0usize, 0usize);
-    for (index, letter) in text.char_indices() {
-        match letter {
+    for (index, character) in text.char_indices() {
+        match character {
             '(' => depth += 1,
             ')' => depth = depth.saturating_sub(1),
             ',' if depth == 0 => {
@@ -104,8 +104,8 @@ fn split_outside_parentheses(text: &str) -> Vec<&str> {
     parts
 }
 
-fn requirement(part: &str) -> Result<Requirement, Refusal> {
-    let bad = || Refusal::bad_request(format!("unable to parse requirement: {part}"));
+fn requirement(part: &str) -> Result<Requirement, StatusError> {
+    let bad = || StatusError::bad_request(format!("unable to parse requirement: {part}"));
     let values = |text: &str| -> Option<Vec<String>> {
         let inner = text.trim().strip_prefix('(')?.strip_suffix(')')?;
         Some(inner.split(',').map(|value| value.trim().to_owned()).collect())
@@ -137,21 +137,21 @@ impl Fields {
     ///
     /// # Errors
     /// 400 for a path that the kind does not offer, as the real server answers.
-    pub fn parse(text: &str, selectable: &[&str]) -> Result<Self, Refusal> {
+    pub fn parse(text: &str, selectable: &[&str]) -> Result<Self, StatusError> {
         let mut found = Vec::new();
         for part in text.split(',').filter(|part| !part.is_empty()) {
-            let (path, value, wanted) = if let Some((path, value)) = part.split_once("!=") {
+            let (path, value, expected) = if let Some((path, value)) = part.split_once("!=") {
                 (path, value, false)
             } else if let Some((path, value)) = part.split_once("==").or_else(|| part.split_once('=')) {
                 (path, value, true)
             } else {
-                return Err(Refusal::bad_request(format!("invalid selector: '{text}'; can't understand '{part}'")));
+                return Err(StatusError::bad_request(format!("invalid selector: '{text}'; can't understand '{part}'")));
             };
             if !selectable.contains(&path) {
                 let message = format!("Unable to find field selector: \"{path}\": field label not supported: {path}");
-                return Err(Refusal::bad_request(message));
+                return Err(StatusError::bad_request(message));
             }
-            found.push((path.to_owned(), value.to_owned(), wanted));
+            found.push((path.to_owned(), value.to_owned(), expected));
         }
         Ok(Self(found))
     }
@@ -165,13 +165,16 @@ impl Fields {
     /// Whether an object's fields satisfy it.
     #[must_use]
     pub fn matches(&self, object: &Value) -> bool {
-        self.0.iter().all(|(path, value, wanted)| (field(object, path) == *value) == *wanted)
+        self.0.iter().all(|(path, value, expected)| (field(object, path) == *value) == *expected)
     }
 
     /// The name that is asked for, if it is fixed.
     #[must_use]
     pub fn name(&self) -> Option<&str> {
-        self.0.iter().find(|(path, _, wanted)| path == "metadata.name" && *wanted).map(|(_, value, _)| value.as_str())
+        self.0
+            .iter()
+            .find(|(path, _, expected)| path == "metadata.name" && *expected)
+            .map(|(_, value, _)| value.as_str())
     }
 }
 
@@ -232,7 +235,7 @@ mod tests {
     #[test]
     fn label_selectors() {
         let object = json!({"metadata": {"labels": {"app": "dns", "tier": "a"}}});
-        for (selector, wanted) in [
+        for (selector, expected) in [
             ("app=dns", true),
             ("app==dns,tier=a", true),
             ("app=web", false),
@@ -245,7 +248,7 @@ mod tests {
             ("app notin (dns)", false),
             ("", true),
         ] {
-            assert_eq!(Labels::parse(selector).map(|labels| labels.matches(&object)), Ok(wanted), "{selector}");
+            assert_eq!(Labels::parse(selector).map(|labels| labels.matches(&object)), Ok(expected), "{selector}");
         }
         assert_eq!(Labels::parse("a b").map_err(|refusal| refusal.code()), Err(400));
         assert!(Labels::of_object(Some(&json!({}))).is_some_and(|labels| labels.matches(&object)));
@@ -256,7 +259,7 @@ mod tests {
     #[test]
     fn field_selectors() {
         let node = json!({"metadata": {"name": "a"}, "spec": {}});
-        for (selector, wanted) in [
+        for (selector, expected) in [
             ("metadata.name=a", Ok(true)),
             ("metadata.name!=a", Ok(false)),
             ("spec.unschedulable=false", Ok(true)),
@@ -266,7 +269,7 @@ mod tests {
         ] {
             let found = Fields::parse(selector, selectable("", "nodes"));
             let found = found.map(|fields| fields.matches(&node)).map_err(|refusal| refusal.code());
-            assert_eq!(found, wanted, "{selector}");
+            assert_eq!(found, expected, "{selector}");
         }
     }
 }

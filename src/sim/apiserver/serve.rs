@@ -26,8 +26,8 @@ pub async fn serve(listener: TcpListener, service: ApiService) -> io::Result<()>
     let mut connections = JoinSet::new();
     loop {
         let (stream, _) = listener.accept().await?;
-        connections.spawn(converse(stream, service.clone()));
-        make_room(&mut connections).await;
+        connections.spawn(serve_connection(stream, service.clone()));
+        wait_for_capacity(&mut connections).await;
     }
 }
 
@@ -43,28 +43,28 @@ pub async fn serve_tls(listener: TcpListener, service: ApiService, acceptor: Tls
         connections.spawn(async move {
             // Whoever does not like the certificate goes away.
             if let Ok(stream) = acceptor.accept(stream).await {
-                converse(stream, service).await;
+                serve_connection(stream, service).await;
             }
         });
-        make_room(&mut connections).await;
+        wait_for_capacity(&mut connections).await;
     }
 }
 
-async fn make_room(connections: &mut JoinSet<()>) {
+async fn wait_for_capacity(connections: &mut JoinSet<()>) {
     while connections.try_join_next().is_some() {}
     while connections.len() >= CONNECTIONS {
         connections.join_next().await;
     }
 }
 
-async fn converse(stream: impl AsyncRead + AsyncWrite + Unpin, service: ApiService) {
-    let answer = service_fn(move |request: http::Request<hyper::body::Incoming>| {
+async fn serve_connection(stream: impl AsyncRead + AsyncWrite + Unpin, service: ApiService) {
+    let response = service_fn(move |request: http::Request<hyper::body::Incoming>| {
         let agent = request.headers().get(header::USER_AGENT).and_then(|value| value.to_str().ok());
         let client = agent.and_then(|agent| agent.split('/').next()).unwrap_or("unknown").to_owned();
-        service.clone().named(&client).answer(request)
+        service.clone().named(&client).handle(request)
     });
     // A broken connection is the client's business.
-    let _ended = http1::Builder::new().serve_connection(TokioIo::new(stream), answer).await;
+    let _ended = http1::Builder::new().serve_connection(TokioIo::new(stream), response).await;
 }
 
 /// Listens on a free port of the loopback interface.

@@ -12,10 +12,10 @@ use hyper::body::{Body, Bytes, Frame};
 use jiff::Timestamp;
 use tower::BoxError;
 
-use super::error::Refusal;
+use super::error::StatusError;
 use super::http::{Cluster, Inner};
-use super::passage::{Passage, Served};
-use super::request::{Answer, Payload, Request};
+use super::link::{ServerCall, ServerLink};
+use super::request::{Payload, Request, ServerResponse};
 use super::watch::{WatchBody, WatchStream};
 use crate::trace::Step;
 
@@ -53,36 +53,36 @@ impl ApiService {
     ///
     /// # Errors
     /// As a connection fails: refused, or broken in the middle.
-    pub async fn answer<B>(self, request: http::Request<B>) -> Result<Response<ApiBody>, BoxError>
+    pub async fn handle<B>(self, request: http::Request<B>) -> Result<Response<ApiBody>, BoxError>
     where
         B: Body<Data = Bytes>,
         B::Error: Into<BoxError>,
     {
-        let request = take_apart(request).await?;
-        let way = Passage { cluster: &self.cluster, server: self.server, client: &self.client, user: &self.user };
-        let answer = way.pass(&request).await.map_err(std::io::Error::from)?;
-        self.response(answer)
+        let request = parse_request(request).await?;
+        let link = ServerLink { cluster: &self.cluster, server: self.server, client: &self.client, user: &self.user };
+        let response = link.send(&request).await.map_err(std::io::Error::from)?;
+        self.response(response)
     }
 
-    fn response(&self, answer: Answer) -> Result<Response<ApiBody>, BoxError> {
-        let mut builder = Response::builder().status(answer.code);
-        if answer.audit_id {
+    fn response(&self, response: ServerResponse) -> Result<Response<ApiBody>, BoxError> {
+        let mut builder = Response::builder().status(response.code);
+        if response.audit_id {
             let number = self.cluster.lock().trace.hash();
             builder =
                 builder.header("Audit-Id", format!("{number:016x}")).header(header::CACHE_CONTROL, "no-cache, private");
         }
-        if let Some(seconds) = answer.retry_after {
+        if let Some(seconds) = response.retry_after {
             builder = builder.header(header::RETRY_AFTER, seconds);
         }
-        let (content_type, body) = match answer.payload {
+        let (content_type, body) = match response.payload {
             Payload::Json(bytes) => ("application/json", ApiBody::Once(Some(Bytes::from(bytes)))),
             Payload::Text(text) => {
                 builder = builder.header("X-Content-Type-Options", "nosniff");
-                let kind = if answer.audit_id { "text/plain; charset=utf-8" } else { "text/plain" };
+                let kind = if response.audit_id { "text/plain; charset=utf-8" } else { "text/plain" };
                 (kind, ApiBody::Once(Some(Bytes::from(text))))
             }
             Payload::Watch(request) => {
-                let stream = self.cluster.lock().servers.get(self.server).map_or(0, |server| server.stream);
+                let stream = self.cluster.lock().servers.get(self.server).map_or(0, |server| server.watch_epoch);
                 let events = WatchStream::new(Arc::clone(&self.cluster), self.server, stream, *request);
                 ("application/json", ApiBody::Watch(Box::new(events.into())))
             }
@@ -91,8 +91,8 @@ impl ApiService {
     }
 }
 
-impl Served for Request {
-    type Answer = Answer;
+impl ServerCall for Request {
+    type Response = ServerResponse;
 
     fn is_mutating(&self) -> bool {
         Self::is_mutating(self)
@@ -102,29 +102,29 @@ impl Served for Request {
         Self::is_eviction(self)
     }
 
-    fn without_effect(&self, inner: &mut Inner, way: &Passage<'_>, code: u16, at: Timestamp) {
-        let mut step = Step::of(self, way.client, at);
+    fn trace_without_effect(&self, inner: &mut Inner, link: &ServerLink<'_>, code: u16, at: Timestamp) {
+        let mut step = Step::of(self, link.client, at);
         step.code = code;
         inner.trace.push(step);
     }
 
-    fn serve(&self, inner: &mut Inner, way: &Passage<'_>, at: Timestamp) -> Answer {
-        inner.traced(self, way.client, at, |inner| {
-            let answer = inner.answer(way.server, way.user, self, at);
-            (answer.code, answer)
+    fn serve(&self, inner: &mut Inner, link: &ServerLink<'_>, at: Timestamp) -> ServerResponse {
+        inner.traced(self, link.client, at, |inner| {
+            let response = inner.respond(link.server, link.user, self, at);
+            (response.code, response)
         })
     }
 
-    fn refused(&self, refusal: Refusal) -> Answer {
+    fn error_response(&self, refusal: StatusError) -> ServerResponse {
         refusal.into()
     }
 
-    fn delay(answer: &Answer) -> Option<Duration> {
-        answer.delay
+    fn delay(response: &ServerResponse) -> Option<Duration> {
+        response.delay
     }
 }
 
-async fn take_apart<B>(request: http::Request<B>) -> Result<Request, BoxError>
+async fn parse_request<B>(request: http::Request<B>) -> Result<Request, BoxError>
 where
     B: Body<Data = Bytes>,
     B::Error: Into<BoxError>,
@@ -134,13 +134,13 @@ where
     let text = |name: header::HeaderName| {
         parts.headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or_default().to_owned()
     };
-    let mut taken = Request::new(parts.method.as_str(), parts.uri.path(), parts.uri.query().unwrap_or_default());
-    taken.content_type = text(header::CONTENT_TYPE);
-    taken.user_agent = text(header::USER_AGENT);
-    taken.upgrade = text(header::CONNECTION).to_ascii_lowercase().contains("upgrade");
-    taken.as_table = text(header::ACCEPT).contains("as=Table");
-    taken.body = body;
-    Ok(taken)
+    let mut parsed = Request::new(parts.method.as_str(), parts.uri.path(), parts.uri.query().unwrap_or_default());
+    parsed.content_type = text(header::CONTENT_TYPE);
+    parsed.user_agent = text(header::USER_AGENT);
+    parsed.upgrade = text(header::CONNECTION).to_ascii_lowercase().contains("upgrade");
+    parsed.as_table = text(header::ACCEPT).contains("as=Table");
+    parsed.body = body;
+    Ok(parsed)
 }
 
 impl<B> tower::Service<http::Request<B>> for ApiService
@@ -157,7 +157,7 @@ where
     }
 
     fn call(&mut self, request: http::Request<B>) -> Self::Future {
-        Box::pin(self.clone().answer(request))
+        Box::pin(self.clone().handle(request))
     }
 }
 

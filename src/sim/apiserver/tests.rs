@@ -10,7 +10,7 @@ use kube::client::Body;
 use serde_json::{Value, json};
 
 use super::http::{Cluster, Cut, Inner};
-use super::proxy::Cell;
+use super::proxy::KubeletPath;
 use super::{Context, ObjectKey, object};
 use crate::clock::Clock;
 use crate::cluster::fixture;
@@ -55,7 +55,7 @@ async fn typed_clients_work() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_lagging_server_shows_the_past_to_caches_only() {
+async fn lagging_server_is_stale_only_for_cached_reads() {
     let cluster = cluster();
     let revision = cluster.lock().store.revision();
     cluster.lock().servers[1].cached_at = Some(revision);
@@ -96,11 +96,11 @@ async fn cut_servers_refuse_or_hang_and_end_their_watches() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn rights_are_refused_in_the_real_words() {
+async fn forbidden_messages_match_the_real_server() {
     let cluster = cluster();
     cluster.lock().allow = Some(Arc::new(|_, request| request.verb() == "get"));
     let client = cluster.client(0, "system:serviceaccount:maint:maint");
-    for (method, path, wanted) in [
+    for (method, path, expected) in [
         ("GET", "/api/v1/nodes/n1", None),
         (
             "GET",
@@ -119,19 +119,19 @@ async fn rights_are_refused_in_the_real_words() {
     ] {
         let (code, _, text) = send(&client, method, path, false).await;
         let status: Value = serde_json::from_str(&text).expect("JSON");
-        match wanted {
+        match expected {
             None => assert_eq!(code, 200, "{path}"),
-            Some(wanted) => assert_eq!((code, object::text(&status, "/message")), (403, wanted), "{path}"),
+            Some(expected) => assert_eq!((code, object::text(&status, "/message")), (403, expected), "{path}"),
         }
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn probes_see_the_matrix() {
+async fn probes_reflect_path_state() {
     let cluster = cluster();
-    cluster.lock().cells.insert((0, "n2".to_owned()), Cell::CutLiveKept);
+    cluster.lock().paths.insert((0, "n2".to_owned()), KubeletPath::PooledOnly);
     let row = cluster.client(0, "test");
-    for (row_name, node, path, upgrade, wanted) in [
+    for (row_name, node, path, upgrade, expected) in [
         ("whole, fresh", "n1", "maint-probe", true, (404, false)),
         ("whole, plain", "n1", "healthz", false, (200, true)),
         ("cut, fresh", "n2", "maint-probe", true, (500, true)),
@@ -139,7 +139,7 @@ async fn probes_see_the_matrix() {
         ("no such node", "n9", "maint-probe", true, (404, true)),
     ] {
         let (code, audited, _) = send(&row, "GET", &format!("/api/v1/nodes/{node}/proxy/{path}"), upgrade).await;
-        assert_eq!((code, audited), wanted, "{row_name}");
+        assert_eq!((code, audited), expected, "{row_name}");
     }
     let (code, _, _) = send(&cluster.client(1, "test"), "GET", "/api/v1/nodes/n2/proxy/maint-probe", true).await;
     assert_eq!(code, 404, "another server's path is whole");
@@ -167,12 +167,12 @@ fn annotated(cluster: &Arc<Cluster>) -> Option<String> {
 
 #[tokio::test(start_paused = true)]
 async fn scripted_faults_apply_or_do_not() {
-    for (row, fault, stops, applied, wanted) in [
+    for (row, fault, stops, applied, expected) in [
         ("stopped before", Fault::StopBefore, true, false, None),
         ("stopped unanswered", Fault::StopUnanswered, true, true, None),
         ("refused", Fault::Refuse(503), false, false, Some(503)),
         ("request lost", Fault::LoseRequest, false, false, Some(0)),
-        ("answer lost", Fault::LoseAnswer, false, true, Some(0)),
+        ("answer lost", Fault::LoseResponse, false, true, Some(0)),
         ("hung before", Fault::HangBefore, false, false, None),
         ("hung after", Fault::HangAfter, false, true, None),
         ("late", Fault::Delay(Duration::from_secs(4)), false, true, Some(200)),
@@ -184,7 +184,7 @@ async fn scripted_faults_apply_or_do_not() {
         annotate(&cluster, "other", "first").await.expect("another client's write");
         let found = tokio::time::timeout(Duration::from_secs(60), annotate(&cluster, "maint-1", "second")).await.ok();
         let found = found.map(|result| result.map_or_else(|error| code(&error), |_| 200));
-        assert_eq!(found, wanted, "{row}");
+        assert_eq!(found, expected, "{row}");
         let value = if applied { "second" } else { "first" };
         assert_eq!(annotated(&cluster).as_deref(), Some(value), "{row}");
         let stopped = tokio::time::timeout(Duration::from_secs(1), stop.notified()).await.is_ok();
@@ -193,7 +193,7 @@ async fn scripted_faults_apply_or_do_not() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_client_that_stops_after_its_answer_dies_at_its_next_request() {
+async fn stop_after_response_takes_effect_at_the_next_request() {
     let cluster = cluster();
     cluster.lock().faults.on_write("maint-1", 1, Fault::StopAnswered);
     let stop = cluster.lock().faults.stop_signal("maint-1");
@@ -208,8 +208,8 @@ async fn a_client_that_stops_after_its_answer_dies_at_its_next_request() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn faults_of_a_seed_are_one_night() {
-    let night = async |seed: u64| {
+async fn seeded_faults_are_deterministic() {
+    let run = async |seed: u64| {
         let cluster = cluster();
         let chances = Chances::of([
             (FaultKind::Conflict, 200),
@@ -225,14 +225,14 @@ async fn faults_of_a_seed_are_one_night() {
         let hits = cluster.lock().faults.hits().clone();
         (cluster.trace_hash(), hits)
     };
-    let first = night(5).await;
-    assert_eq!(first, night(5).await);
-    assert_ne!(first, night(6).await);
+    let first = run(5).await;
+    assert_eq!(first, run(5).await);
+    assert_ne!(first, run(6).await);
     assert_eq!(first.1.len(), 4, "{:?}", first.1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_stale_uid_spends_the_budget_and_a_pending_pod_answers_late() {
+async fn stale_uid_consumes_budget_and_delays_pending_pods() {
     let cluster = cluster();
     let now = cluster.clock().now();
     let mut inner = cluster.lock();
@@ -256,22 +256,22 @@ async fn a_stale_uid_spends_the_budget_and_a_pending_pod_answers_late() {
         store.object(&key).and_then(|budget| budget.pointer("/status/disruptionsAllowed").cloned())
     };
     let refused = inner.store.evict("default", "running", &stale, &context).expect_err("another uid");
-    assert_eq!((refused.refusal.code(), refused.delay), (409, Duration::ZERO));
+    assert_eq!((refused.error.code(), refused.delay), (409, Duration::ZERO));
     assert_eq!(allowed(&inner.store), Some(json!(0)), "the budget was spent before the uid was looked at");
     let refused = inner.store.evict("default", "running", &json!({}), &context).expect_err("no budget left");
-    assert_eq!(refused.refusal.code(), 429);
-    let text = refused.refusal.body().expect("a status").to_string();
+    assert_eq!(refused.error.code(), 429);
+    let text = refused.error.body().expect("a status").to_string();
     assert!(text.contains("does not allow evicting pods currently"), "{text}");
     let refused = inner.store.evict("default", "pending", &stale, &context).expect_err("another uid");
-    assert_eq!((refused.refusal.code(), refused.delay), (409, Duration::from_millis(9990)));
+    assert_eq!((refused.error.code(), refused.delay), (409, Duration::from_millis(9990)));
     inner.store.edit(&key, |budget| budget["metadata"]["generation"] = json!(2));
     let refused = inner.store.evict("default", "running", &json!({}), &context).expect_err("not observed yet");
-    assert_eq!((refused.refusal.code(), refused.refusal.retry_after()), (429, Some(10)));
+    assert_eq!((refused.error.code(), refused.error.retry_after()), (429, Some(10)));
 }
 
 #[tokio::test(start_paused = true)]
 async fn not_ready_pods_follow_their_policy() {
-    for (policy, healthy, desired, wanted) in [
+    for (policy, healthy, desired, expected) in [
         (None, 1, 1, 201),
         (None, 0, 1, 429),
         (None, 0, 0, 429),
@@ -294,13 +294,13 @@ async fn not_ready_pods_follow_their_policy() {
             now,
         );
         let found = inner.store.evict("default", "p", &json!({}), &Context::new(now, "test"));
-        let code = found.map_or_else(|refused| refused.refusal.code(), |()| 201);
-        assert_eq!(code, wanted, "{policy:?} {healthy} of {desired}");
+        let code = found.map_or_else(|refused| refused.error.code(), |()| 201);
+        assert_eq!(code, expected, "{policy:?} {healthy} of {desired}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_causes_of_a_refused_eviction_are_told_apart() {
+async fn eviction_errors_have_distinct_causes() {
     type Change = fn(&mut Inner);
     fn budget(inner: &mut Inner, change: fn(&mut Value)) {
         inner.store.edit(&ObjectKey::new("policy", "poddisruptionbudgets", "default", "x"), change);
@@ -372,7 +372,7 @@ async fn the_causes_of_a_refused_eviction_are_told_apart() {
         ),
         ("another name", |_| {}, json!({"metadata": {"name": "q"}}), (400, None, "does not match")),
     ];
-    for (row, change, eviction, (code, retry_after, said)) in rows {
+    for (row, change, eviction, (code, retry_after, expected_text)) in rows {
         let cluster = cluster();
         let now = cluster.clock().now();
         let mut inner = cluster.lock();
@@ -388,11 +388,11 @@ async fn the_causes_of_a_refused_eviction_are_told_apart() {
         }
         change(&mut inner);
         let found = inner.store.evict("default", "p", &eviction, &Context::new(now, "test"));
-        let refusal = found.err().map(|refused| refused.refusal);
+        let refusal = found.err().map(|refused| refused.error);
         let found = refusal.as_ref().map_or((201, None), |refusal| (refusal.code(), refusal.retry_after()));
         assert_eq!(found, (code, retry_after), "{row}");
         let text = refusal.and_then(|refusal| refusal.body()).unwrap_or_default().to_string();
-        assert!(text.contains(said), "{row}: {text}");
+        assert!(text.contains(expected_text), "{row}: {text}");
     }
 }
 
@@ -408,7 +408,7 @@ fn webhook(left: Option<u32>) -> super::Webhook {
 }
 
 #[tokio::test(start_paused = true)]
-async fn forgotten_history_is_410_for_watches_and_pages() {
+async fn compacted_history_is_410_for_watches_and_pages() {
     let cluster = cluster();
     let client = cluster.client(0, "test");
     let maps: Api<ConfigMap> = Api::namespaced(client.clone(), "default");
@@ -442,7 +442,7 @@ async fn bookmarks_come_every_minute() {
 }
 
 #[tokio::test]
-async fn the_same_answers_over_a_socket() {
+async fn serves_requests_over_a_socket() {
     use tokio::io::{AsyncReadExt, AsyncWriteExt};
     let cluster = cluster();
     let (listener, address) = super::serve::listen().await.expect("a port");
@@ -464,7 +464,7 @@ async fn the_same_answers_over_a_socket() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_fresh_definition_answers_429_until_its_storage_is_there() {
+async fn new_crd_returns_429_until_storage_is_initialized() {
     let cluster = cluster();
     let records = super::Resource::new("maint.dev", "maintenances");
     cluster.lock().initializing.insert((0, records.clone()));

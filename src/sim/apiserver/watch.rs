@@ -10,7 +10,7 @@ use hyper::body::{Body, Bytes, Frame};
 use serde_json::{Value, json};
 use tokio::time::{Instant, Sleep};
 
-use super::error::Refusal;
+use super::error::StatusError;
 use super::http::Cluster;
 use super::kinds::Kind;
 use super::select::{Fields, Labels};
@@ -73,7 +73,7 @@ impl WatchRequest {
     }
 
     /// The events after `position` up to `limit`, and where that is; or the refusal that ends the watch.
-    fn events(&self, store: &Store, position: Option<u64>, limit: u64) -> Result<(Vec<Event>, u64), Refusal> {
+    fn events(&self, store: &Store, position: Option<u64>, limit: u64) -> Result<(Vec<Event>, u64), StatusError> {
         let Some(position) = position else {
             let options = ListOptions {
                 labels: self.labels.clone(),
@@ -84,7 +84,7 @@ impl WatchRequest {
             let listing = store.list(&self.kind, &self.namespace, &options)?;
             return Ok((listing.items.into_iter().map(|object| ("ADDED", object)).collect(), limit));
         };
-        let changes = store.changes_after(position).ok_or_else(|| Refusal::expired(position, store.oldest()))?;
+        let changes = store.changes_after(position).ok_or_else(|| StatusError::expired(position, store.oldest()))?;
         let seen = changes.iter().take_while(|change| change.revision <= limit);
         Ok((seen.filter_map(|change| self.event(change)).collect(), limit.max(position)))
     }
@@ -103,7 +103,7 @@ fn line(event: &Event) -> Bytes {
 pub struct WatchStream {
     cluster: Arc<Cluster>,
     server: usize,
-    stream: u64,
+    epoch: u64,
     request: WatchRequest,
     position: Option<u64>,
     queue: VecDeque<Event>,
@@ -125,14 +125,14 @@ impl WatchStream {
         let end = Box::pin(crate::clock::sleep(request.timeout));
         let bookmark = Box::pin(crate::clock::sleep(BOOKMARK_PERIOD));
         let position = request.from;
-        Self { cluster, server, stream, request, position, queue: VecDeque::new(), end, bookmark, done: false }
+        Self { cluster, server, epoch: stream, request, position, queue: VecDeque::new(), end, bookmark, done: false }
     }
 
     /// Takes what is new into the queue. Answers whether the stream was cut.
     fn fill(&mut self, context: &Context<'_>) -> bool {
         let mut inner = self.cluster.lock();
         let Some(server) = inner.servers.get(self.server) else { return true };
-        if server.stream != self.stream || server.is_cut() {
+        if server.watch_epoch != self.epoch || server.is_cut() {
             return true;
         }
         let limit = server.cached_at.unwrap_or_else(|| inner.store.revision());

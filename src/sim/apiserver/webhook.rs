@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::error::Refusal;
+use super::error::StatusError;
 use super::select::Labels;
 
 /// A webhook that refuses evictions.
@@ -23,7 +23,7 @@ pub struct Webhook {
 }
 
 /// What a webhook is asked.
-pub(super) struct Guarded<'a> {
+pub(super) struct EvictionReview<'a> {
     pub(super) namespace: &'a str,
     pub(super) name: &'a str,
     pub(super) dry_run: bool,
@@ -46,20 +46,20 @@ impl Webhooks {
     }
 
     /// Asks those that guard a pod; one that is gone is guarded by nobody.
-    pub(super) fn ask(&mut self, asked: &Guarded<'_>, pod: Option<&Value>) -> Result<(), Refusal> {
+    pub(super) fn review(&mut self, review: &EvictionReview<'_>, pod: Option<&Value>) -> Result<(), StatusError> {
         let Some(pod) = pod else { return Ok(()) };
         for webhook in &mut self.0 {
             let (label, value) = &webhook.label;
             let guards = Labels::of_map(Some(&serde_json::json!({label: value}))).is_some_and(|it| it.matches(pod));
-            if webhook.namespace != asked.namespace || !guards || webhook.left == Some(0) {
+            if webhook.namespace != review.namespace || !guards || webhook.left == Some(0) {
                 continue;
             }
-            if !asked.dry_run {
+            if !review.dry_run {
                 webhook.left = webhook.left.map(|left| left.saturating_sub(1));
             }
-            tracing::debug!(pod = asked.name, webhook = webhook.name, "refused");
+            tracing::debug!(pod = review.name, webhook = webhook.name, "refused");
             let message = format!("admission webhook \"{}\" denied the request: {}", webhook.name, webhook.message);
-            return Err(Refusal::new(webhook.code.max(400), "", message));
+            return Err(StatusError::new(webhook.code.max(400), "", message));
         }
         Ok(())
     }

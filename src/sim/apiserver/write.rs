@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use super::error::Refusal;
+use super::error::StatusError;
 use super::kinds::{self, Kind};
 use super::object::At as _;
-use super::patch::Form;
+use super::patch::PatchType;
 use super::{Context, ObjectKey, Store, managed, object};
 
 /// What of an object a write addresses.
@@ -30,19 +30,19 @@ impl Store {
         namespace: &str,
         object: Value,
         context: &Context,
-    ) -> Result<Arc<Value>, Refusal> {
+    ) -> Result<Arc<Value>, StatusError> {
         let mut object = object;
         if !object.is_object() {
-            return Err(Refusal::bad_request("the object provided is unrecognized"));
+            return Err(StatusError::bad_request("the object provided is unrecognized"));
         }
-        self.check_place(kind, namespace, &object)?;
+        self.check_namespace(kind, namespace, &object)?;
         if !object::revision(&object).is_empty() {
-            return Err(Refusal::new(500, "", "resourceVersion should not be set on objects to be created"));
+            return Err(StatusError::new(500, "", "resourceVersion should not be set on objects to be created"));
         }
         if object::name(&object).is_empty() {
             let prefix = object::text(&object, "/metadata/generateName").to_owned();
             if prefix.is_empty() {
-                return Err(Refusal::invalid(
+                return Err(StatusError::invalid(
                     kind,
                     "",
                     "metadata.name",
@@ -54,8 +54,8 @@ impl Store {
         }
         let name = object::name(&object).to_owned();
         let key = ObjectKey { resource: kind.stored_as(), namespace: namespace.to_owned(), name };
-        if let Some(there) = self.object(&key) {
-            return Err(Refusal::already_exists(kind, &key.name, object::is_deleting(there)));
+        if let Some(existing) = self.object(&key) {
+            return Err(StatusError::already_exists(kind, &key.name, object::is_deleting(existing)));
         }
         self.prepare_new(kind, namespace, &mut object, context);
         if context.dry_run {
@@ -64,30 +64,30 @@ impl Store {
         if kind.group == "apiextensions.k8s.io" {
             self.serve_definition(&object);
         }
-        self.put(key, Some(object)).ok_or_else(|| Refusal::new(500, "InternalError", "the object was not stored"))
+        self.put(key, Some(object)).ok_or_else(|| StatusError::new(500, "InternalError", "the object was not stored"))
     }
 
-    fn check_place(&self, kind: &Kind, namespace: &str, object: &Value) -> Result<(), Refusal> {
+    fn check_namespace(&self, kind: &Kind, namespace: &str, object: &Value) -> Result<(), StatusError> {
         if !kind.namespaced {
             return Ok(());
         }
-        let said = object::namespace(object);
-        if !said.is_empty() && said != namespace {
-            return Err(Refusal::bad_request(
+        let in_body = object::namespace(object);
+        if !in_body.is_empty() && in_body != namespace {
+            return Err(StatusError::bad_request(
                 "the namespace of the provided object does not match the namespace sent on the request",
             ));
         }
         let key = ObjectKey::new("", "namespaces", "", namespace);
         let Some(found) = self.object(&key) else {
             let namespaces = self.kinds.find("", "v1", "namespaces");
-            return Err(namespaces.map_or(Refusal::UnknownPath, |kind| Refusal::not_found(kind, namespace)));
+            return Err(namespaces.map_or(StatusError::UnknownPath, |kind| StatusError::not_found(kind, namespace)));
         };
         if object::is_deleting(found) {
             let message = format!(
                 "{} is forbidden: unable to create new content in namespace {namespace} because it is being terminated",
                 kind.qualified()
             );
-            return Err(Refusal::new(403, "Forbidden", message));
+            return Err(StatusError::new(403, "Forbidden", message));
         }
         Ok(())
     }
@@ -122,7 +122,7 @@ impl Store {
             ("", "nodes") => {
                 object::map(object, "spec");
                 object::set_meta(object, "managedFields", Value::Null);
-                managed::begin(object, &context.manager, context.now);
+                managed::init(object, &context.manager, context.now);
                 managed::track(None, object, &context.manager, context.now);
             }
             ("apiextensions.k8s.io", _) => {
@@ -144,11 +144,11 @@ impl Store {
         object: Value,
         part: Part,
         context: &Context,
-    ) -> Result<Arc<Value>, Refusal> {
-        let said = object::name(&object);
-        if said != name {
-            return Err(Refusal::bad_request(format!(
-                "the name of the object ({said}) does not match the name on the URL ({name})"
+    ) -> Result<Arc<Value>, StatusError> {
+        let in_body = object::name(&object);
+        if in_body != name {
+            return Err(StatusError::bad_request(format!(
+                "the name of the object ({in_body}) does not match the name on the URL ({name})"
             )));
         }
         let key = ObjectKey { resource: kind.stored_as(), namespace: namespace.to_owned(), name: name.to_owned() };
@@ -157,16 +157,16 @@ impl Store {
             if kind.resource == "leases" && object::revision(&object).is_empty() && object::uid(&object).is_empty() {
                 return self.create(kind, namespace, object, context);
             }
-            return Err(Refusal::not_found(kind, name));
+            return Err(StatusError::not_found(kind, name));
         };
         let given = object::uid(&object);
         if !given.is_empty() && given != object::uid(&old) {
             let why =
                 format!("Precondition failed: UID in precondition: {given}, UID in object meta: {}", object::uid(&old));
-            return Err(Refusal::conflict(kind, name, &why));
+            return Err(StatusError::conflict(kind, name, &why));
         }
         if object::revision(&object).is_empty() && (kind.custom || kind.resource == "leases") {
-            return Err(Refusal::revision_required(kind, name));
+            return Err(StatusError::revision_required(kind, name));
         }
         self.store_new(kind, key, &old, object, part, context)
     }
@@ -182,16 +182,16 @@ impl Store {
         kind: &Kind,
         namespace: &str,
         name: &str,
-        form: Form,
+        form: PatchType,
         patch: &Value,
         part: Part,
         context: &Context,
-    ) -> Result<Arc<Value>, Refusal> {
+    ) -> Result<Arc<Value>, StatusError> {
         let key = ObjectKey { resource: kind.stored_as(), namespace: namespace.to_owned(), name: name.to_owned() };
-        let old = self.object(&key).cloned().ok_or_else(|| Refusal::not_found(kind, name))?;
+        let old = self.object(&key).cloned().ok_or_else(|| StatusError::not_found(kind, name))?;
         let new = form.apply(&old, patch)?;
         if object::name(&new) != name {
-            return Err(Refusal::bad_request(format!(
+            return Err(StatusError::bad_request(format!(
                 "the name of the object ({}) does not match the name on the URL ({name})",
                 object::name(&new)
             )));
@@ -199,7 +199,7 @@ impl Store {
         let given = object::uid(&new);
         if !given.is_empty() && given != object::uid(&old) {
             let why = format!("Invalid value: \"{given}\": field is immutable");
-            return Err(Refusal::invalid(kind, name, "metadata.uid", &why));
+            return Err(StatusError::invalid(kind, name, "metadata.uid", &why));
         }
         self.store_new(kind, key, &old, new, part, context)
     }
@@ -212,17 +212,17 @@ impl Store {
         new: Value,
         part: Part,
         context: &Context,
-    ) -> Result<Arc<Value>, Refusal> {
+    ) -> Result<Arc<Value>, StatusError> {
         let given = object::revision(&new);
         if !given.is_empty() && given != object::revision(old) {
-            return Err(Refusal::stale(kind, &key.name));
+            return Err(StatusError::stale(kind, &key.name));
         }
         let mut new = match part {
             Part::Main => main_part(kind, old, new),
             Part::Status => status_part(kind, old, new),
         };
         if kind.resource == "pods" && kind.group.is_empty() && new.at("/spec/nodeName") != old.at("/spec/nodeName") {
-            return Err(Refusal::invalid(
+            return Err(StatusError::invalid(
                 kind,
                 &key.name,
                 "spec",
@@ -230,7 +230,7 @@ impl Store {
                 `spec.containers[*].image`, `spec.initContainers[*].image`, `spec.activeDeadlineSeconds`, `spec.tolerations`",
             ));
         }
-        carry(old, &mut new);
+        preserve_system_fields(old, &mut new);
         if kind.resource == "nodes" && kind.group.is_empty() {
             managed::track(Some(old), &mut new, &context.manager, context.now);
         }
@@ -238,7 +238,7 @@ impl Store {
         if new == **old {
             return Ok(Arc::clone(old));
         }
-        if part == Part::Main && kind.generation && specification_differs(old, &new) {
+        if part == Part::Main && kind.generation && spec_differs(old, &new) {
             let generation = old.at("/metadata/generation").and_then(Value::as_i64).unwrap_or(0) + 1;
             object::set_meta(&mut new, "generation", json!(generation));
         }
@@ -249,18 +249,18 @@ impl Store {
         let gone = object::is_deleting(&new) && ungraced && !object::has_finalizers(&new);
         if gone {
             self.put(key.clone(), Some(new));
-            return self.take_away(&key);
+            return self.purge(&key);
         }
         if kind.group == "apiextensions.k8s.io" {
             self.serve_definition(&new);
         }
-        self.put(key, Some(new)).ok_or_else(|| Refusal::new(500, "InternalError", "the object was not stored"))
+        self.put(key, Some(new)).ok_or_else(|| StatusError::new(500, "InternalError", "the object was not stored"))
     }
 
     /// Removes an object for good, and what hangs on it in the API server itself.
-    pub(super) fn take_away(&mut self, key: &ObjectKey) -> Result<Arc<Value>, Refusal> {
+    pub(super) fn purge(&mut self, key: &ObjectKey) -> Result<Arc<Value>, StatusError> {
         let last = self.put(key.clone(), None);
-        let last = last.ok_or_else(|| Refusal::new(500, "InternalError", "the object was not there"))?;
+        let last = last.ok_or_else(|| StatusError::new(500, "InternalError", "the object was not there"))?;
         if key.resource.group == "apiextensions.k8s.io" {
             for kind in kinds::of_definition(&last) {
                 let left: Vec<(String, String)> =
@@ -268,7 +268,7 @@ impl Store {
                 for (namespace, name) in left {
                     self.put(ObjectKey { resource: kind.stored_as(), namespace, name }, None);
                 }
-                self.kinds.forget(&kind.group, &kind.resource);
+                self.kinds.unregister(&kind.group, &kind.resource);
             }
         }
         Ok(last)
@@ -308,7 +308,7 @@ fn status_part(kind: &Kind, old: &Value, mut new: Value) -> Value {
 }
 
 /// System fields stay as they are, whatever a client writes.
-fn carry(old: &Value, new: &mut Value) {
+fn preserve_system_fields(old: &Value, new: &mut Value) {
     for field in [
         "uid",
         "namespace",
@@ -343,7 +343,7 @@ fn carry(old: &Value, new: &mut Value) {
     }
 }
 
-fn specification_differs(old: &Value, new: &Value) -> bool {
+fn spec_differs(old: &Value, new: &Value) -> bool {
     let (Some(old), Some(new)) = (old.as_object(), new.as_object()) else { return false };
     let counts = |key: &str| !matches!(key, "metadata" | "status" | "apiVersion" | "kind");
     let differs = |(key, value): (&String, &Value)| counts(key) && new.get(key) != Some(value);

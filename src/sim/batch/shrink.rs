@@ -1,6 +1,6 @@
 //! Shrinking: one kind of trouble after another is taken away as long as the same rule is still broken.
 
-use super::{Drawn, Outcome, simulate};
+use super::{Outcome, SimulationCase, simulate};
 use crate::scenarios::Transport;
 
 /// How often all kinds are tried: what one kind hid may be needless once another one is gone.
@@ -12,7 +12,7 @@ pub struct Shrunk {
     /// The night with as little trouble as breaks the same rule.
     pub outcome: Outcome,
     /// Nights that were played for it.
-    pub nights: u64,
+    pub simulations: u64,
 }
 
 /// Shrinks a bad night.
@@ -20,28 +20,28 @@ pub struct Shrunk {
 /// # Errors
 /// As [`simulate`].
 pub fn shrink(transport: Transport, bad: &Outcome) -> std::io::Result<Shrunk> {
-    shrink_by(bad, |drawn| simulate(transport, drawn, true))
+    shrink_by(bad, |case| simulate(transport, case, true))
 }
 
 /// Shrinks with whatever plays nights.
 pub(super) fn shrink_by(
     bad: &Outcome,
-    mut simulate: impl FnMut(&Drawn) -> std::io::Result<Outcome>,
+    mut simulate: impl FnMut(&SimulationCase) -> std::io::Result<Outcome>,
 ) -> std::io::Result<Shrunk> {
-    let rule = bad.wrongs.first().map(|wrong| wrong.rule.clone());
-    let (mut least, mut nights) = (bad.clone(), 0);
+    let rule = bad.failures.first().map(|failure| failure.rule.clone());
+    let (mut least, mut simulations) = (bad.clone(), 0);
     for _ in 0..ROUNDS {
-        let kinds = least.drawn.kinds.clone();
+        let kinds = least.case.kinds.clone();
         for kind in &kinds {
-            let tried = simulate(&least.drawn.without(*kind))?;
-            nights += 1;
-            if tried.wrongs.iter().any(|wrong| Some(&wrong.rule) == rule.as_ref()) {
+            let tried = simulate(&least.case.without(*kind))?;
+            simulations += 1;
+            if tried.failures.iter().any(|failure| Some(&failure.rule) == rule.as_ref()) {
                 least = tried;
             }
         }
-        if least.drawn.kinds == kinds {
+        if least.case.kinds == kinds {
             break;
         }
     }
-    Ok(Shrunk { outcome: least, nights })
+    Ok(Shrunk { outcome: least, simulations })
 }

@@ -9,49 +9,49 @@ use crate::faults::{Family, FaultKind};
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Tally {
     /// Nights of each family.
-    pub nights: BTreeMap<Family, u64>,
+    pub simulations: BTreeMap<Family, u64>,
     /// How runs ended.
     pub ends: BTreeMap<String, u64>,
     /// How often each kind was hit.
     pub hits: BTreeMap<FaultKind, u64>,
     /// In how many nights each kind was hit.
-    pub nights_hit: BTreeMap<FaultKind, u64>,
+    pub simulations_hit: BTreeMap<FaultKind, u64>,
     /// Steps of all nights.
     pub steps: u64,
     /// Virtual seconds of all nights.
     pub seconds: i64,
     /// The bad nights, by seed.
-    pub bad: BTreeMap<u64, Outcome>,
+    pub failed: BTreeMap<u64, Outcome>,
 }
 
 impl Tally {
     /// Adds a night.
     pub fn add(&mut self, outcome: Outcome) {
-        *self.nights.entry(outcome.drawn.family).or_insert(0) += 1;
+        *self.simulations.entry(outcome.case.family).or_insert(0) += 1;
         for end in &outcome.ends {
             *self.ends.entry(end.clone()).or_insert(0) += 1;
         }
         for (kind, count) in &outcome.hits {
             *self.hits.entry(*kind).or_insert(0) += count;
-            *self.nights_hit.entry(*kind).or_insert(0) += 1;
+            *self.simulations_hit.entry(*kind).or_insert(0) += 1;
         }
         self.steps += outcome.steps as u64;
         self.seconds += outcome.seconds;
-        if !outcome.wrongs.is_empty() {
-            self.bad.insert(outcome.drawn.seed, outcome);
+        if !outcome.failures.is_empty() {
+            self.failed.insert(outcome.case.seed, outcome);
         }
     }
 
     /// All nights.
     #[must_use]
     pub fn total(&self) -> u64 {
-        self.nights.values().sum()
+        self.simulations.values().sum()
     }
 
     /// Rules that were broken, over all nights.
     #[must_use]
     pub fn violations(&self) -> usize {
-        self.bad.values().map(|outcome| outcome.wrongs.len()).sum()
+        self.failed.values().map(|outcome| outcome.failures.len()).sum()
     }
 
     /// Kinds that nobody was hit by.

@@ -11,18 +11,18 @@ const SEEDS: u64 = 3_000;
 
 /// Only nights that can have a kind that is still missing are played; `maint sim` plays them all.
 #[test]
-fn nights_of_all_families_break_nothing_and_meet_every_kind() {
+fn all_families_pass_and_cover_every_fault_kind() {
     let mut tally = Tally::default();
-    for drawn in (1..=sample::or_full(8, SEEDS)).map(Drawn::of) {
-        if tally.missed().iter().any(|kind| drawn.kinds.contains(kind)) {
-            tally.add(simulate(Transport::Typed, &drawn, false).expect("a runtime"));
+    for case in (1..=sample::or_full(8, SEEDS)).map(SimulationCase::of) {
+        if tally.missed().iter().any(|kind| case.kinds.contains(kind)) {
+            tally.add(simulate(Transport::Typed, &case, false).expect("a runtime"));
         }
     }
-    assert!(tally.bad.is_empty(), "{:#?}", tally.bad);
+    assert!(tally.failed.is_empty(), "{:#?}", tally.failed);
     if sample::is_full() {
         assert_eq!(tally.missed(), Vec::new());
     }
-    assert_eq!(tally.nights.len(), Family::ALL.len());
+    assert_eq!(tally.simulations.len(), Family::ALL.len());
 }
 
 /// Nights that once went wrong, and how. A seed stays its night only while the service sends the same requests, so each bug
@@ -44,10 +44,11 @@ const CORPUS: &[(Family, u64, &str)] = &[
 ];
 
 #[test]
-fn the_corpus_of_past_failures_stays_clean() {
-    for (family, seed, once) in CORPUS {
-        let outcome = simulate(Transport::Typed, &Drawn::within(Some(*family), *seed), false).expect("a runtime");
-        assert_eq!(outcome.wrongs, Vec::new(), "{family:?} {seed}, once: {once}\n{}", outcome.story);
+fn regression_seeds_pass() {
+    for (family, seed, bug) in CORPUS {
+        let outcome =
+            simulate(Transport::Typed, &SimulationCase::within(Some(*family), *seed), false).expect("a runtime");
+        assert_eq!(outcome.failures, Vec::new(), "{family:?} {seed}, once: {bug}\n{}", outcome.details);
     }
     println!("figure sim.corpus {} nights", CORPUS.len());
 }
@@ -55,12 +56,12 @@ fn the_corpus_of_past_failures_stays_clean() {
 /// The checks find the same in both shells. Runs need not end alike: a fault befalls the n-th request, and the real client
 /// sends those of one instant in another order.
 #[test]
-fn both_shells_find_the_same_in_the_nights_of_a_seed() {
+fn both_transports_report_the_same_failures() {
     let (seeds, mut alike) = (sample::or_full(2, 100), 0);
-    for drawn in (1..=seeds).map(Drawn::of) {
+    for case in (1..=seeds).map(SimulationCase::of) {
         let [typed, api] =
-            [Transport::Typed, Transport::Api].map(|transport| simulate(transport, &drawn, false).expect("a runtime"));
-        assert_eq!(typed.wrongs, api.wrongs, "{drawn:?}\n{}\n{}", typed.story, api.story);
+            [Transport::Typed, Transport::Api].map(|transport| simulate(transport, &case, false).expect("a runtime"));
+        assert_eq!(typed.failures, api.failures, "{case:?}\n{}\n{}", typed.details, api.details);
         alike += u64::from(typed.ends == api.ends);
     }
     println!("figure sim.shells.same_findings {seeds} seeds");
@@ -69,48 +70,49 @@ fn both_shells_find_the_same_in_the_nights_of_a_seed() {
 }
 
 #[test]
-fn a_seed_is_one_night_and_only_kinds_of_its_family() {
+fn seed_is_deterministic_and_uses_only_its_familys_faults() {
     for seed in 1..=sample::or_full(2, 6) {
-        let drawn = Drawn::of(seed);
-        let simulate = || simulate(Transport::Typed, &drawn, true).expect("a runtime");
+        let case = SimulationCase::of(seed);
+        let simulate = || simulate(Transport::Typed, &case, true).expect("a runtime");
         assert_eq!(simulate(), simulate(), "{seed}");
-        assert!(drawn.kinds.iter().all(|kind| kind.families().contains(&drawn.family)), "{drawn:?}");
+        assert!(case.kinds.iter().all(|kind| kind.families().contains(&case.family)), "{case:?}");
     }
 }
 
 /// An outcome that breaks a rule as long as some kinds are there.
-fn judged(drawn: &Drawn, needed: &[FaultKind]) -> Outcome {
-    let broken = needed.iter().all(|kind| drawn.kinds.contains(kind));
-    let wrong = |rule: &str| Wrong { rule: rule.to_owned(), step: Some(7), what: "it was".to_owned() };
+fn fake_outcome(case: &SimulationCase, needed: &[FaultKind]) -> Outcome {
+    let broken = needed.iter().all(|kind| case.kinds.contains(kind));
+    let failure = |rule: &str| FailedCheck { rule: rule.to_owned(), step: Some(7), what: "it was".to_owned() };
     // Another rule breaks where this one does not.
     let rule = if broken { "safe-evictions" } else { "max-unavailable" };
     Outcome {
-        drawn: drawn.clone(),
+        case: case.clone(),
         ends: Vec::new(),
-        wrongs: vec![wrong(rule)],
+        failures: vec![failure(rule)],
         hits: BTreeMap::new(),
         hash: 0,
         steps: 0,
         seconds: 0,
-        story: String::new(),
+        details: String::new(),
     }
 }
 
 #[test]
-fn shrinking_keeps_what_the_rule_takes_and_nothing_else() {
+fn shrinking_keeps_only_the_required_faults() {
     let all: BTreeSet<FaultKind> = FaultKind::ALL.iter().copied().collect();
     for needed in [&[][..], &[FaultKind::Delay], &[FaultKind::Conflict, FaultKind::KillReplica]] {
-        let drawn = Drawn { kinds: all.clone(), ..Drawn::of(1) };
-        let shrunk = shrink_by(&judged(&drawn, needed), |drawn| Ok(judged(drawn, needed))).expect("no runtime needed");
-        assert_eq!(shrunk.outcome.drawn.kinds, needed.iter().copied().collect());
-        assert_eq!(shrunk.outcome.wrongs[0].rule, "safe-evictions");
-        assert!(shrunk.nights <= 3 * all.len() as u64);
+        let case = SimulationCase { kinds: all.clone(), ..SimulationCase::of(1) };
+        let shrunk =
+            shrink_by(&fake_outcome(&case, needed), |case| Ok(fake_outcome(case, needed))).expect("no runtime needed");
+        assert_eq!(shrunk.outcome.case.kinds, needed.iter().copied().collect());
+        assert_eq!(shrunk.outcome.failures[0].rule, "safe-evictions");
+        assert!(shrunk.simulations <= 3 * all.len() as u64);
     }
 }
 
 #[test]
-fn the_order_of_nights_does_not_show_in_what_they_came_to() {
-    let outcomes: Vec<Outcome> = (1..=3).map(|seed| judged(&Drawn::of(seed), &[])).collect();
+fn tally_is_order_independent() {
+    let outcomes: Vec<Outcome> = (1..=3).map(|seed| fake_outcome(&SimulationCase::of(seed), &[])).collect();
     let sum = |order: &[usize]| {
         let mut tally = Tally::default();
         for index in order {

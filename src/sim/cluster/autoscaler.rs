@@ -6,7 +6,7 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::fixture::METRICS_SERVER;
-use super::{Due, Write};
+use super::{ClusterEvent, Write};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
 use crate::invariants::views::label;
@@ -17,8 +17,8 @@ const PERIOD: Duration = Duration::from_secs(15);
 const WARM_UP: SignedDuration = SignedDuration::from_secs(30);
 
 /// One look at all autoscalers.
-pub fn look(store: &Store, now: Timestamp) -> Vec<Write> {
-    let mut writes = vec![Write::Later(PERIOD, Due::Autoscalers)];
+pub fn reconcile(store: &Store, now: Timestamp) -> Vec<Write> {
+    let mut writes = vec![Write::Later(PERIOD, ClusterEvent::Autoscalers)];
     let measured = store.all("", "pods").any(|pod| serves_metrics(pod, now));
     for scaler in store.all("autoscaling", "horizontalpodautoscalers") {
         let namespace = object::namespace(scaler);

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::{Due, START_ANNOTATION, State, Write};
+use super::{ClusterEvent, START_ANNOTATION, State, Write};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
 use crate::invariants::views::{is_cordoned, label};
@@ -11,17 +11,17 @@ use crate::invariants::views::{is_cordoned, label};
 const ROLE: &str = "cnpg.io/instanceRole";
 
 /// One look at a cluster. A primary moves in two: it is named as the target, then it takes over.
-pub fn look(state: &State, store: &Store, key: &ObjectKey, now: Timestamp) -> Vec<Write> {
+pub fn reconcile(state: &State, store: &Store, key: &ObjectKey, now: Timestamp) -> Vec<Write> {
     let Some(cluster) = store.object(key) else { return Vec::new() };
-    let wanted = cluster.at("/spec/instances").and_then(Value::as_u64).unwrap_or(1);
-    let mut writes = vec![Write::Later(state.settings.operator_period, Due::Database(key.clone()))];
+    let desired = cluster.at("/spec/instances").and_then(Value::as_u64).unwrap_or(1);
+    let mut writes = vec![Write::Later(state.settings.operator_period, ClusterEvent::Database(key.clone()))];
     let primary = object::text(cluster, "/status/targetPrimary");
     if primary.is_empty() {
         writes.push(Write::Apply(budget(cluster, "primary", 1)));
-        writes.extend((wanted >= 3).then(|| Write::Apply(budget(cluster, "replica", wanted - 2))));
+        writes.extend((desired >= 3).then(|| Write::Apply(budget(cluster, "replica", desired - 2))));
     }
     let mut ready: Vec<&Value> = Vec::new();
-    for number in 1..=wanted {
+    for number in 1..=desired {
         let place = ObjectKey::pod(&key.namespace, &format!("{}-{number}", key.name));
         let role = if place.name == primary { "primary" } else { "replica" };
         let Some(pod) = store.object(&place) else {
@@ -37,10 +37,10 @@ pub fn look(state: &State, store: &Store, key: &ObjectKey, now: Timestamp) -> Ve
             ready.push(pod);
         }
     }
-    let complete = ready.len() as u64 == wanted;
+    let complete = ready.len() as u64 == desired;
     let target = next_primary(store, primary, &ready, complete);
-    let said = (object::text(cluster, "/status/currentPrimary"), cluster.at("/status/readyInstances"));
-    if target != primary || said != (primary, Some(&json!(ready.len()))) {
+    let reported = (object::text(cluster, "/status/currentPrimary"), cluster.at("/status/readyInstances"));
+    if target != primary || reported != (primary, Some(&json!(ready.len()))) {
         let (is_ready, phase) = match (target == primary, complete) {
             (true, true) => ("True", "Cluster in healthy state"),
             (true, false) => ("False", "Waiting for the instances to become active"),

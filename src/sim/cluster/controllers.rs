@@ -26,7 +26,7 @@ fn owned<'a>(store: &'a Store, group: &str, resource: &str, owner: &ObjectKey, u
     store.all(group, resource).map(AsRef::as_ref).filter(mine).collect()
 }
 
-fn lives(pod: &Value) -> bool {
+fn is_active(pod: &Value) -> bool {
     !object::is_deleting(pod) && !matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed")
 }
 
@@ -73,9 +73,9 @@ fn put_status(key: &ObjectKey, found: &Value, members: &[(&str, i64)]) -> Write 
 
 fn deployment(store: &Store, key: &ObjectKey, found: &Value, uid: &str) -> Vec<Write> {
     let sets = owned(store, "apps", "replicasets", key, uid);
-    let wanted = found.at("/spec/replicas").and_then(Value::as_i64).unwrap_or(1);
+    let desired = found.at("/spec/replicas").and_then(Value::as_i64).unwrap_or(1);
     let Some(set) = sets.first() else {
-        let mut spec = json!({"replicas": wanted, "selector": found.at("/spec/selector").cloned(),
+        let mut spec = json!({"replicas": desired, "selector": found.at("/spec/selector").cloned(),
             "template": found.at("/spec/template").cloned()});
         let spec = spec.take();
         return vec![Write::Create(json!({"apiVersion": "apps/v1", "kind": "ReplicaSet",
@@ -90,21 +90,21 @@ fn deployment(store: &Store, key: &ObjectKey, found: &Value, uid: &str) -> Vec<W
         ("updatedReplicas", sum("replicas")),
         ("readyReplicas", sum("readyReplicas")),
         ("availableReplicas", sum("readyReplicas")),
-        ("unavailableReplicas", (wanted - sum("readyReplicas")).max(0)),
+        ("unavailableReplicas", (desired - sum("readyReplicas")).max(0)),
     ];
     let mut writes = vec![put_status(key, found, &members)];
-    if number(set, "/spec/replicas") != wanted {
+    if number(set, "/spec/replicas") != desired {
         let mut new = Value::clone(set);
-        object::map(&mut new, "spec").insert("replicas".to_owned(), json!(wanted));
+        object::map(&mut new, "spec").insert("replicas".to_owned(), json!(desired));
         writes.push(Write::Put(ObjectKey::new("apps", "replicasets", &key.namespace, object::name(set)), new));
     }
     writes
 }
 
 fn replicas(state: &mut State, store: &Store, key: &ObjectKey, found: &Value, uid: &str, ordinal: bool) -> Vec<Write> {
-    let wanted = usize::try_from(found.at("/spec/replicas").and_then(Value::as_i64).unwrap_or(1)).unwrap_or(0);
+    let desired = usize::try_from(found.at("/spec/replicas").and_then(Value::as_i64).unwrap_or(1)).unwrap_or(0);
     let all = owned(store, "", "pods", key, uid);
-    let living: Vec<&Value> = all.iter().copied().filter(|pod| lives(pod)).collect();
+    let living: Vec<&Value> = all.iter().copied().filter(|pod| is_active(pod)).collect();
     let count = |ready: bool| living.iter().filter(|pod| !ready || object::is_true(pod, "Ready")).count();
     // As in `computeReplicaStatus`: pods of a StatefulSet that are ending count as ready, and are in none of its revisions.
     let ready = all.iter().filter(|pod| object::is_true(pod, "Ready")).count();
@@ -119,7 +119,7 @@ fn replicas(state: &mut State, store: &Store, key: &ObjectKey, found: &Value, ui
     }
     let mut writes = vec![put_status(key, found, &members)];
     if ordinal {
-        for index in 0..wanted {
+        for index in 0..desired {
             let name = format!("{}-{index}", key.name);
             if !all.iter().any(|pod| object::name(pod) == name) {
                 writes.push(Write::Create(from_template(found, &name)));
@@ -127,11 +127,11 @@ fn replicas(state: &mut State, store: &Store, key: &ObjectKey, found: &Value, ui
         }
         return writes;
     }
-    for _ in living.len()..wanted {
+    for _ in living.len()..desired {
         let name = format!("{}-{}", key.name, state.random.suffix(5));
         writes.push(Write::Create(from_template(found, &name)));
     }
-    for pod in living.iter().skip(wanted) {
+    for pod in living.iter().skip(desired) {
         writes.push(Write::Delete(ObjectKey::pod(object::namespace(pod), object::name(pod))));
     }
     writes
@@ -157,7 +157,7 @@ fn daemon_set(state: &mut State, store: &Store, key: &ObjectKey, found: &Value, 
             object::map(&mut pod, "spec").insert("nodeName".to_owned(), json!(name));
             creates.push(Write::Create(pod));
         }
-        ready += i64::from(here.iter().any(|pod| lives(pod) && object::is_true(pod, "Ready")));
+        ready += i64::from(here.iter().any(|pod| is_active(pod) && object::is_true(pod, "Ready")));
     }
     let members = [
         ("desiredNumberScheduled", desired),
@@ -200,7 +200,7 @@ fn budget(store: &Store, budget: &Value, now: Timestamp) -> Write {
         object::is_true(pod, "Ready") && !object::is_deleting(pod) && !disrupted.contains_key(object::name(pod))
     });
     let healthy = i64::try_from(healthy.count()).unwrap_or(0);
-    let (expected, desired) = wanted(store, budget, &pods);
+    let (expected, desired) = budget_targets(store, budget, &pods);
     let failed = sync_failure(budget, &pods);
     let allowed = if expected > 0 && failed.is_none() { (healthy - desired).max(0) } else { 0 };
     let mut new = budget.clone();
@@ -249,7 +249,7 @@ fn sync_failure(budget: &Value, pods: &[&Value]) -> Option<String> {
 
 /// Expected pods and desired healthy ones. A number as `minAvailable` counts the pods themselves; the other forms
 /// ask the owners for their replicas. Percentages round up.
-fn wanted(store: &Store, budget: &Value, pods: &[&Value]) -> (i64, i64) {
+fn budget_targets(store: &Store, budget: &Value, pods: &[&Value]) -> (i64, i64) {
     let mut owners: BTreeMap<ObjectKey, i64> = BTreeMap::new();
     for pod in pods {
         let key = ObjectKey::pod(object::namespace(pod), object::name(pod));
@@ -259,10 +259,10 @@ fn wanted(store: &Store, budget: &Value, pods: &[&Value]) -> (i64, i64) {
         }
     }
     let scaled: i64 = owners.values().sum();
-    let part = |value: &Value, whole: i64| match value {
+    let part = |value: &Value, total: i64| match value {
         Value::String(text) => {
             let percent = text.trim_end_matches('%').parse::<i64>().unwrap_or(100);
-            (whole * percent + 99) / 100
+            (total * percent + 99) / 100
         }
         other => other.as_i64().unwrap_or(0),
     };

@@ -27,7 +27,7 @@ pub fn collect(store: &Store) -> Vec<Write> {
 pub fn unreachable(state: &State, store: &Store, node: &str, now: Timestamp) -> Vec<Write> {
     let found = store.object(&ObjectKey::node(node)).filter(|node| !object::is_true(node, "Ready"));
     let Some(ready) = found.and_then(|node| object::condition(node, "Ready")) else { return Vec::new() };
-    if !nodes::older(object::time(ready, "/lastTransitionTime"), state.settings.toleration, now) {
+    if !nodes::is_older(object::time(ready, "/lastTransitionTime"), state.settings.toleration, now) {
         return Vec::new();
     }
     nodes::pods_on(store, node)

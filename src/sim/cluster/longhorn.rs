@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
-pub(super) use objects::{claim_of, look};
+pub(super) use objects::{claim_of, reconcile};
 pub use volume::Volume;
 
 /// Setting `node-drain-policy`.
@@ -73,13 +73,13 @@ struct Member {
 }
 
 impl Member {
-    fn runs(self) -> bool {
+    fn is_running(self) -> bool {
         self.manager == Manager::Running
     }
 
     /// Nothing is rebuilt onto a cordoned node (`disable-scheduling-on-cordoned-node`).
-    fn takes_copies(self) -> bool {
-        self.ready && !self.cordoned && self.runs()
+    fn accepts_replicas(self) -> bool {
+        self.ready && !self.cordoned && self.is_running()
     }
 }
 
@@ -112,13 +112,13 @@ impl Longhorn {
 
     /// Whether the instance manager of a node has its budget (`canDeleteInstanceManagerPDB`).
     fn protects(&self, node: &str) -> bool {
-        let Some(member) = self.members.get(node).filter(|member| member.runs()) else { return false };
+        let Some(member) = self.members.get(node).filter(|member| member.is_running()) else { return false };
         let keeps = |volume: &Volume| {
-            let last = || volume.has_copy_on(node) && volume.safe_copies(&self.members) == 0;
+            let last = || volume.has_replica_on(node) && volume.safe_replicas(&self.members) == 0;
             volume.engine() == Some(node)
                 || match self.settings.policy {
                     DrainPolicy::AlwaysAllow => false,
-                    DrainPolicy::BlockForEviction => volume.has_copy_on(node),
+                    DrainPolicy::BlockForEviction => volume.has_replica_on(node),
                     DrainPolicy::AllowIfStopped => volume.engine().is_some() && last(),
                     DrainPolicy::BlockIfLast => last(),
                 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::{Due, LEARNER_ANNOTATION, STUCK_ANNOTATION, State, Write, autoscaler, garbage};
+use super::{ClusterEvent, LEARNER_ANNOTATION, STUCK_ANNOTATION, State, Write, autoscaler, garbage};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
 
@@ -17,7 +17,7 @@ const SERVER_LABEL: &str = "node-role.kubernetes.io/control-plane";
 const ETCD_TICK: Duration = Duration::from_secs(15);
 
 /// Whether something is at least so old, or never was.
-pub fn older(at: Option<Timestamp>, age: Duration, now: Timestamp) -> bool {
+pub fn is_older(at: Option<Timestamp>, age: Duration, now: Timestamp) -> bool {
     let age = SignedDuration::try_from(age).unwrap_or(SignedDuration::MAX);
     at.is_none_or(|at| now.duration_since(at) >= age)
 }
@@ -43,34 +43,34 @@ fn renew(store: &Store, node: &str, now: Timestamp) -> Write {
 /// A kubelet's round: lease always, status when it is old or wrong.
 pub fn kubelet(state: &State, store: &Store, node: &str, now: Timestamp) -> Vec<Write> {
     let Some(found) = store.object(&ObjectKey::node(node)) else { return Vec::new() };
-    let mut writes = vec![Write::Later(state.settings.lease_period, Due::Kubelet(node.to_owned()))];
+    let mut writes = vec![Write::Later(state.settings.lease_period, ClusterEvent::Kubelet(node.to_owned()))];
     if state.down.contains(node) {
         return writes;
     }
     writes.push(renew(store, node, now));
     let beat = object::condition(found, "Ready").and_then(|ready| object::time(ready, "/lastHeartbeatTime"));
-    if !object::is_true(found, "Ready") || older(beat, state.settings.status_period, now) {
+    if !object::is_true(found, "Ready") || is_older(beat, state.settings.status_period, now) {
         let mut new = Value::clone(found);
         object::set_condition(&mut new, "Ready", "True", "KubeletReady", "kubelet is posting ready status", now);
-        object::beat(&mut new, "Ready", now);
+        object::set_heartbeat(&mut new, "Ready", now);
         writes.push(Write::Put(ObjectKey::node(node), new));
     }
     writes
 }
 
 /// A node goes down: kubelet and API server with it; the slice of API servers shows it after `seen`.
-pub fn power_off(state: &mut State, node: &str, seen: Duration) -> Vec<Write> {
+pub fn power_off(state: &mut State, node: &str, slice_delay: Duration) -> Vec<Write> {
     state.down.insert(node.to_owned());
-    stop_k3s(state, node, seen)
+    stop_k3s(state, node, slice_delay)
 }
 
 /// The same while the node stays up.
-pub fn stop_k3s(state: &mut State, node: &str, seen: Duration) -> Vec<Write> {
+pub fn stop_k3s(state: &mut State, node: &str, slice_delay: Duration) -> Vec<Write> {
     state.servers_down.insert(node.to_owned());
     vec![
         Write::Kubelet(node.to_owned(), false),
         Write::Servers(node.to_owned(), false),
-        Write::Later(seen, Due::ServerSlice),
+        Write::Later(slice_delay, ClusterEvent::ServerSlice),
     ]
 }
 
@@ -79,7 +79,7 @@ pub fn restarted_k3s(state: &State, node: &str) -> Vec<Write> {
     if state.down.contains(node) {
         return Vec::new();
     }
-    vec![Write::Kubelet(node.to_owned(), true), Write::Later(Duration::ZERO, Due::ServerUp(node.to_owned()))]
+    vec![Write::Kubelet(node.to_owned(), true), Write::Later(Duration::ZERO, ClusterEvent::ServerUp(node.to_owned()))]
 }
 
 /// The API server of a node is back, unless the node went down again.
@@ -88,7 +88,8 @@ pub fn server_up(state: &mut State, store: &Store, node: &str) -> Vec<Write> {
         return Vec::new();
     }
     state.servers_down.remove(node);
-    let mut writes = vec![Write::Servers(node.to_owned(), true), Write::Later(Duration::ZERO, Due::ServerSlice)];
+    let mut writes =
+        vec![Write::Servers(node.to_owned(), true), Write::Later(Duration::ZERO, ClusterEvent::ServerSlice)];
     if state.settings.resets_coredns && store.object(&ObjectKey::node(node)).is_some_and(|node| is_server(node)) {
         let key = ObjectKey::new("apps", "deployments", "kube-system", "coredns");
         writes.extend(store.object(&key).map(|coredns| autoscaler::scaled(key.clone(), coredns, 1)));
@@ -133,7 +134,7 @@ pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec
     }
     let mut writes = vec![
         Write::Kubelet(node.to_owned(), true),
-        Write::Later(state.settings.server_lag, Due::ServerUp(node.to_owned())),
+        Write::Later(state.settings.server_lag, ClusterEvent::ServerUp(node.to_owned())),
         renew(store, node, now),
     ];
     let key = ObjectKey::node(node);
@@ -145,7 +146,7 @@ pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec
             info.insert("bootID".to_owned(), json!(boot_id));
         }
         object::set_condition(&mut new, "Ready", "True", "KubeletReady", "kubelet is posting ready status", now);
-        object::beat(&mut new, "Ready", now);
+        object::set_heartbeat(&mut new, "Ready", now);
         writes.push(Write::Put(key, new));
     }
     let acted = state.acting.remove(node);
@@ -164,12 +165,12 @@ pub fn boot(state: &mut State, store: &Store, node: &str, now: Timestamp) -> Vec
                 annotations.map(|annotations| annotations.remove(STUCK_ANNOTATION));
                 writes.push(Write::Put(key.clone(), new));
             }
-            writes.push(Write::Later(state.settings.stop, Due::Stop(key, uid)));
+            writes.push(Write::Later(state.settings.stop, ClusterEvent::Stop(key, uid)));
         } else if object::text(pod, "/status/phase") == "Running" {
             writes.push(Write::Put(key.clone(), restarted(pod, now)));
-            writes.push(Write::Later(state.settings.start, Due::Start(key, uid)));
+            writes.push(Write::Later(state.settings.start, ClusterEvent::Start(key, uid)));
         } else {
-            writes.push(Write::Later(state.settings.start, Due::Start(key, uid)));
+            writes.push(Write::Later(state.settings.start, ClusterEvent::Start(key, uid)));
         }
     }
     writes
@@ -199,7 +200,7 @@ fn restarted(pod: &Value, now: Timestamp) -> Value {
 
 /// The node lifecycle controller: a node whose lease is older than the grace period is Unknown, and so are its pods.
 pub fn monitor(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
-    let mut writes = vec![Write::Later(state.settings.monitor_period, Due::Monitor)];
+    let mut writes = vec![Write::Later(state.settings.monitor_period, ClusterEvent::Monitor)];
     // The lease of the controller manager that it is a part of, where the cluster has one.
     let own = ObjectKey::new("coordination.k8s.io", "leases", "kube-system", "kube-controller-manager");
     if let Some(lease) = store.object(&own) {
@@ -215,7 +216,7 @@ pub fn monitor(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
             writes.extend(garbage::unreachable(state, store, name, now));
             continue;
         }
-        if renewed.is_none() || !older(renewed, state.settings.node_grace, now) {
+        if renewed.is_none() || !is_older(renewed, state.settings.node_grace, now) {
             continue;
         }
         let mut new = Value::clone(node);
@@ -249,11 +250,11 @@ pub fn taints(store: &Store, node: &str, now: Timestamp) -> Vec<Write> {
     vec![Write::Put(key, new)]
 }
 
-fn set_taint(node: &mut Value, key: &str, effect: &str, wanted: bool, now: Timestamp) {
+fn set_taint(node: &mut Value, key: &str, effect: &str, present: bool, now: Timestamp) {
     let spec = object::map(node, "spec");
     let mut taints = spec.get("taints").and_then(Value::as_array).cloned().unwrap_or_default();
     let same = |taint: &Value| object::text(taint, "/key") == key && object::text(taint, "/effect") == effect;
-    match (taints.iter().any(same), wanted) {
+    match (taints.iter().any(same), present) {
         (false, true) => taints.push(json!({"key": key, "effect": effect, "timeAdded": object::seconds(now)})),
         (true, false) => taints.retain(|taint| !same(taint)),
         _ => return,
@@ -267,7 +268,7 @@ fn set_taint(node: &mut Value, key: &str, effect: &str, wanted: bool, now: Times
 
 /// The etcd leader's report about every member; without quorum nobody writes it.
 pub fn etcd(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
-    let mut writes = vec![Write::Later(ETCD_TICK, Due::Etcd)];
+    let mut writes = vec![Write::Later(ETCD_TICK, ClusterEvent::Etcd)];
     let labelled = |node: &&Value| node.at("/metadata/labels").and_then(|labels| labels.get(ETCD_LABEL)).is_some();
     let members: Vec<&Value> = store.all("", "nodes").map(AsRef::as_ref).filter(labelled).collect();
     let up = members.iter().filter(|node| !state.down.contains(object::name(node))).count();
@@ -284,12 +285,12 @@ pub fn etcd(state: &State, store: &Store, now: Timestamp) -> Vec<Write> {
         let condition = object::condition(node, "EtcdIsVoter");
         let beat = condition.and_then(|condition| object::time(condition, "/lastHeartbeatTime"));
         let same = condition.is_some_and(|condition| object::text(condition, "/status") == status);
-        if same && !older(beat, state.settings.etcd_period, now) {
+        if same && !is_older(beat, state.settings.etcd_period, now) {
             continue;
         }
         let mut new = node.clone();
         object::set_condition(&mut new, "EtcdIsVoter", status, reason, "", now);
-        object::beat(&mut new, "EtcdIsVoter", now);
+        object::set_heartbeat(&mut new, "EtcdIsVoter", now);
         writes.push(Write::Put(ObjectKey::node(name), new));
     }
     writes

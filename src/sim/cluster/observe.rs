@@ -5,74 +5,87 @@ use std::time::Duration;
 use serde_json::Value;
 
 use super::fixture::METRICS_SERVER;
-use super::{Due, FINALIZER_ANNOTATION, START_ANNOTATION, STOP_ANNOTATION, SWITCHOVER_ANNOTATION, Settings};
+use super::{ClusterEvent, FINALIZER_ANNOTATION, START_ANNOTATION, STOP_ANNOTATION, SWITCHOVER_ANNOTATION, Settings};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
 
 /// What will happen because an object became `after` (none: gone), and how soon.
-pub fn follow(
+pub fn triggered_events(
     key: &ObjectKey,
     before: Option<&Value>,
     after: Option<&Value>,
     settings: &Settings,
-) -> Vec<(Duration, Due)> {
+) -> Vec<(Duration, ClusterEvent)> {
     match (key.resource.group.as_str(), key.resource.resource.as_str()) {
         ("", "nodes") => node(key, before, after, settings),
         ("", "pods") => pod(key, before, after, settings),
         ("apps", "deployments" | "replicasets" | "statefulsets" | "daemonsets") => {
-            let mut found = vec![(settings.reaction, Due::Workload(key.clone()))];
-            found.extend(owner(key, after.or(before)).map(|owner| (settings.reaction, Due::Workload(owner))));
+            let mut found = vec![(settings.reaction, ClusterEvent::Workload(key.clone()))];
+            found.extend(owner(key, after.or(before)).map(|owner| (settings.reaction, ClusterEvent::Workload(owner))));
             // An operator that has nothing to move looks again, as it would after any change of a node.
-            found
-                .extend(after.and_then(|set| Some((seconds(set, SWITCHOVER_ANNOTATION)?, Due::Operator(key.clone())))));
-            found.extend(after.is_none().then_some((settings.reaction, Due::Garbage)));
+            found.extend(
+                after.and_then(|set| Some((seconds(set, SWITCHOVER_ANNOTATION)?, ClusterEvent::Operator(key.clone())))),
+            );
+            found.extend(after.is_none().then_some((settings.reaction, ClusterEvent::Garbage)));
             // Without a metrics server an autoscaler stays as a scenario sets it.
-            found.extend((key.name == METRICS_SERVER).then_some((settings.reaction, Due::Autoscalers)));
+            found.extend((key.name == METRICS_SERVER).then_some((settings.reaction, ClusterEvent::Autoscalers)));
             found
         }
-        ("postgresql.cnpg.io", "clusters") => vec![(settings.reaction, Due::Database(key.clone()))],
-        ("policy", "poddisruptionbudgets") => vec![(settings.budget_lag, Due::Budgets)],
-        ("", "services") => vec![(settings.slice_lag, Due::Slices)],
+        ("postgresql.cnpg.io", "clusters") => vec![(settings.reaction, ClusterEvent::Database(key.clone()))],
+        ("policy", "poddisruptionbudgets") => vec![(settings.budget_lag, ClusterEvent::Budgets)],
+        ("", "services") => vec![(settings.slice_lag, ClusterEvent::Slices)],
         _ => Vec::new(),
     }
 }
 
-fn node(key: &ObjectKey, before: Option<&Value>, after: Option<&Value>, settings: &Settings) -> Vec<(Duration, Due)> {
-    let mut found = vec![(settings.reaction, Due::Schedule)];
-    let Some(after) = after else { return vec![(settings.reaction, Due::Garbage)] };
+fn node(
+    key: &ObjectKey,
+    before: Option<&Value>,
+    after: Option<&Value>,
+    settings: &Settings,
+) -> Vec<(Duration, ClusterEvent)> {
+    let mut found = vec![(settings.reaction, ClusterEvent::Schedule)];
+    let Some(after) = after else { return vec![(settings.reaction, ClusterEvent::Garbage)] };
     if before.is_none() {
-        found.push((Duration::ZERO, Due::Kubelet(key.name.clone())));
+        found.push((Duration::ZERO, ClusterEvent::Kubelet(key.name.clone())));
     }
     let cordon = |node: &Value| node.at("/spec/unschedulable").cloned();
     if before.and_then(cordon) != cordon(after) {
-        found.push((settings.reaction, Due::Taints(key.name.clone())));
+        found.push((settings.reaction, ClusterEvent::Taints(key.name.clone())));
     }
     if before.is_some_and(|before| !object::is_true(before, "Ready")) && object::is_true(after, "Ready") {
-        found.push((settings.untaint_lag, Due::Taints(key.name.clone())));
+        found.push((settings.untaint_lag, ClusterEvent::Taints(key.name.clone())));
     }
     found
 }
 
-fn pod(key: &ObjectKey, before: Option<&Value>, after: Option<&Value>, settings: &Settings) -> Vec<(Duration, Due)> {
-    let mut found = vec![(settings.budget_lag, Due::Budgets), (settings.slice_lag, Due::Slices)];
-    found.extend(owner(key, after.or(before)).map(|owner| (settings.reaction, Due::Workload(owner))));
+fn pod(
+    key: &ObjectKey,
+    before: Option<&Value>,
+    after: Option<&Value>,
+    settings: &Settings,
+) -> Vec<(Duration, ClusterEvent)> {
+    let mut found = vec![(settings.budget_lag, ClusterEvent::Budgets), (settings.slice_lag, ClusterEvent::Slices)];
+    found.extend(owner(key, after.or(before)).map(|owner| (settings.reaction, ClusterEvent::Workload(owner))));
     let Some(pod) = after else {
         // Its place may be what another one waits for.
-        found.extend(before.and_then(|pod| pod.at("/spec/affinity")).map(|_| (settings.reaction, Due::Schedule)));
+        found.extend(
+            before.and_then(|pod| pod.at("/spec/affinity")).map(|_| (settings.reaction, ClusterEvent::Schedule)),
+        );
         return found;
     };
     let uid = object::uid(pod).to_owned();
     if object::text(pod, "/spec/nodeName").is_empty() {
-        found.push((settings.reaction, Due::Schedule));
+        found.push((settings.reaction, ClusterEvent::Schedule));
     } else if object::is_deleting(pod) {
         let grace = pod.at("/metadata/deletionGracePeriodSeconds").and_then(Value::as_u64).unwrap_or(0);
         let stop = seconds(pod, STOP_ANNOTATION).unwrap_or(settings.stop).min(Duration::from_secs(grace));
         if let Some(free) = seconds(pod, FINALIZER_ANNOTATION).filter(|_| object::has_finalizers(pod)) {
-            found.push((free, Due::Free(key.clone(), uid.clone())));
+            found.push((free, ClusterEvent::Free(key.clone(), uid.clone())));
         }
-        found.push((stop, Due::Stop(key.clone(), uid)));
+        found.push((stop, ClusterEvent::Stop(key.clone(), uid)));
     } else if object::text(pod, "/status/phase") == "Pending" {
-        found.push((seconds(pod, START_ANNOTATION).unwrap_or(settings.start), Due::Start(key.clone(), uid)));
+        found.push((seconds(pod, START_ANNOTATION).unwrap_or(settings.start), ClusterEvent::Start(key.clone(), uid)));
     }
     found
 }

@@ -4,12 +4,12 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 
-use super::{Due, ROLE_LABEL, SWITCHOVER_ANNOTATION, Write};
+use super::{ClusterEvent, ROLE_LABEL, SWITCHOVER_ANNOTATION, Write};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
 
 /// How often it looks where nothing is to be moved.
-const LOOK: Duration = Duration::from_secs(2);
+const RECONCILE_INTERVAL: Duration = Duration::from_secs(2);
 
 fn role(pod: &Value) -> &str {
     pod.at("/metadata/labels").and_then(|labels| labels.get(ROLE_LABEL)).and_then(Value::as_str).unwrap_or_default()
@@ -30,9 +30,9 @@ fn is_cordoned(store: &Store, pod: &Value) -> bool {
 
 /// A look at a StatefulSet: without a primary the first Ready pod becomes it; one on a cordoned node is moved to a Ready
 /// pod on another node, once the set's time since it was seen there has passed.
-pub fn look(store: &Store, key: &ObjectKey) -> Vec<Write> {
+pub fn reconcile(store: &Store, key: &ObjectKey) -> Vec<Write> {
     let Some(set) = store.object(key).filter(|set| !object::is_deleting(set)) else { return Vec::new() };
-    let mut writes = vec![Write::Later(LOOK, Due::Operator(key.clone()))];
+    let mut writes = vec![Write::Later(RECONCILE_INTERVAL, ClusterEvent::Operator(key.clone()))];
     let pods: Vec<&Value> = store
         .all("", "pods")
         .map(AsRef::as_ref)
@@ -50,11 +50,12 @@ pub fn look(store: &Store, key: &ObjectKey) -> Vec<Write> {
     }
     // It takes its time: the mark of the pod that shall be the primary says since when.
     let wait = object::annotation(set, SWITCHOVER_ANNOTATION).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
-    let looks = wait / LOOK.as_secs().max(1);
-    let seen = object::annotation(primary, MOVES).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
-    if seen < looks {
+    let required = wait / RECONCILE_INTERVAL.as_secs().max(1);
+    let elapsed =
+        object::annotation(primary, CORDONED_RECONCILES).and_then(|text| text.parse::<u64>().ok()).unwrap_or(0);
+    if elapsed < required {
         let mut new = Value::clone(primary);
-        object::annotate(&mut new, MOVES, &(seen + 1).to_string());
+        object::annotate(&mut new, CORDONED_RECONCILES, &(elapsed + 1).to_string());
         writes.push(Write::Put(ObjectKey::pod(object::namespace(primary), object::name(primary)), new));
         return writes;
     }
@@ -66,4 +67,4 @@ pub fn look(store: &Store, key: &ObjectKey) -> Vec<Write> {
 }
 
 /// Annotation of a primary on a cordoned node: the looks that saw it there.
-const MOVES: &str = "sim.maint.dev/looks-on-a-cordoned-node";
+const CORDONED_RECONCILES: &str = "sim.maint.dev/looks-on-a-cordoned-node";

@@ -6,7 +6,8 @@ use jiff::Timestamp;
 use serde_json::{Value, json};
 
 use super::{
-    ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, Due, STUCK_ANNOTATION, State, Write, longhorn, nodes, observe,
+    ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, ClusterEvent, STUCK_ANNOTATION, State, Write, longhorn, nodes,
+    observe,
 };
 use crate::apiserver::object::At as _;
 use crate::apiserver::select::Labels;
@@ -27,12 +28,12 @@ fn selects(pod: &Value, node: &Value) -> bool {
 }
 
 /// Required anti-affinity by host name: no pod of its namespace that a term selects is on the node.
-fn keeps_apart(pod: &Value, node: &str, placed: &[(&Value, &str)]) -> bool {
+fn satisfies_anti_affinity(pod: &Value, node: &str, placed: &[(&Value, &str)]) -> bool {
     let terms = pod.at("/spec/affinity/podAntiAffinity/requiredDuringSchedulingIgnoredDuringExecution");
     let terms = terms.and_then(Value::as_array).into_iter().flatten();
-    terms.filter_map(|term| Labels::of_object(term.get("labelSelector"))).all(|shunned| {
+    terms.filter_map(|term| Labels::of_object(term.get("labelSelector"))).all(|selector| {
         let mut here = placed.iter().filter(|(_, place)| *place == node);
-        !here.any(|(other, _)| object::namespace(other) == object::namespace(pod) && shunned.matches(other))
+        !here.any(|(other, _)| object::namespace(other) == object::namespace(pod) && selector.matches(other))
     })
 }
 
@@ -70,7 +71,7 @@ pub fn schedule(store: &Store, now: Timestamp) -> Vec<Write> {
             (same, total.get(&name).copied().unwrap_or(0), name)
         };
         let (key, mut new) = (ObjectKey::pod(object::namespace(pod), object::name(pod)), Value::clone(pod));
-        let fits = |node: &&&Value| selects(pod, node) && keeps_apart(pod, object::name(node), &placed);
+        let fits = |node: &&&Value| selects(pod, node) && satisfies_anti_affinity(pod, object::name(node), &placed);
         let Some(node) = nodes.iter().filter(fits).min_by_key(weight) else {
             object::set_condition(&mut new, "PodScheduled", "False", "Unschedulable", "no node is available", now);
             writes.push(Write::Put(key, new));
@@ -98,13 +99,13 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
     let Some(pod) = same_pod(store, key, uid) else { return Vec::new() };
     let node = object::text(pod, "/spec/nodeName");
     let ended = matches!(object::text(pod, "/status/phase"), "Succeeded" | "Failed");
-    let there = store.object(&ObjectKey::node(node)).is_some();
-    if !there || state.down.contains(node) || object::is_deleting(pod) || ended || object::is_true(pod, "Ready") {
+    let node_exists = store.object(&ObjectKey::node(node)).is_some();
+    if !node_exists || state.down.contains(node) || object::is_deleting(pod) || ended || object::is_true(pod, "Ready") {
         return Vec::new();
     }
     let volume = state.longhorn.as_ref().and_then(|longhorn| longhorn.volumes.get(longhorn::claim_of(pod)?));
     if volume.is_some_and(|volume| volume.attached_to() != Some(node)) {
-        return vec![Write::Later(state.settings.start, Due::Start(key.clone(), uid.to_owned()))];
+        return vec![Write::Later(state.settings.start, ClusterEvent::Start(key.clone(), uid.to_owned()))];
     }
     let mut new = pod.clone();
     if key.namespace == ACTION_NAMESPACE && pod["metadata"]["labels"]["maint.dev/action"] == "preflight" {
@@ -128,7 +129,7 @@ pub fn start(state: &State, store: &Store, key: &ObjectKey, uid: &str, now: Time
     );
     let mut writes = vec![Write::Put(key.clone(), new)];
     if key.namespace == ACTION_NAMESPACE && object::annotation(pod, ACTION_ANNOTATION) == Some("true") {
-        writes.push(Write::Later(state.settings.action, Due::Act(key.clone(), uid.to_owned())));
+        writes.push(Write::Later(state.settings.action, ClusterEvent::Act(key.clone(), uid.to_owned())));
     }
     writes
 }
@@ -155,7 +156,7 @@ pub fn stop(state: &State, store: &Store, key: &ObjectKey, uid: &str) -> Vec<Wri
 }
 
 /// The finalizers of a terminating pod go; with them the pod, where its containers have ended.
-pub fn free(store: &Store, key: &ObjectKey, uid: &str) -> Vec<Write> {
+pub fn remove_finalizers(store: &Store, key: &ObjectKey, uid: &str) -> Vec<Write> {
     let Some(pod) = same_pod(store, key, uid).filter(|pod| object::has_finalizers(pod)) else { return Vec::new() };
     let mut new = pod.clone();
     object::set_meta(&mut new, "finalizers", Value::Null);
@@ -166,14 +167,14 @@ pub fn free(store: &Store, key: &ObjectKey, uid: &str) -> Vec<Write> {
 }
 
 /// An action pod compares the boot ID and reboots its node; with another boot ID it has acted already.
-pub fn act(state: &mut State, store: &Store, key: &ObjectKey, uid: &str) -> Vec<Write> {
+pub fn run_action(state: &mut State, store: &Store, key: &ObjectKey, uid: &str) -> Vec<Write> {
     let Some(pod) = same_pod(store, key, uid) else { return Vec::new() };
     let node = object::text(pod, "/spec/nodeName");
     if state.down.contains(node) || object::is_deleting(pod) || object::text(pod, "/status/phase") != "Running" {
         return Vec::new();
     }
     let found = store.object(&ObjectKey::node(node)).map_or("", |node| object::text(node, "/status/nodeInfo/bootID"));
-    if expected(pod) != Some(found) || state.settings.reboot_does_nothing {
+    if expected_boot_id(pod) != Some(found) || state.settings.reboot_does_nothing {
         let mut new = pod.clone();
         object::map(&mut new, "status").insert("phase".to_owned(), json!("Succeeded"));
         return vec![Write::Put(key.clone(), new)];
@@ -181,12 +182,12 @@ pub fn act(state: &mut State, store: &Store, key: &ObjectKey, uid: &str) -> Vec<
     state.acting.insert(node.to_owned(), key.clone());
     let leave = state.settings.server_leave;
     let mut writes = nodes::power_off(state, node, leave);
-    writes.push(Write::Later(state.settings.reboot, Due::Boot(node.to_owned())));
+    writes.push(Write::Later(state.settings.reboot, ClusterEvent::Boot(node.to_owned())));
     writes
 }
 
 /// The boot ID that an action pod expects: its environment, or an annotation of the same name in lower case.
-fn expected(pod: &Value) -> Option<&str> {
+fn expected_boot_id(pod: &Value) -> Option<&str> {
     let containers = pod.at("/spec/containers").and_then(Value::as_array);
     let in_environment = containers
         .into_iter()

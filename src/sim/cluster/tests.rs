@@ -4,12 +4,12 @@ use super::*;
 use crate::clock::Clock;
 use serde_json::json;
 
-struct Night {
+struct Harness {
     cluster: Arc<Cluster>,
     world: SharedWorld,
 }
 
-impl Night {
+impl Harness {
     fn new(seed: u64) -> Self {
         let clock = Clock::starting_at("2026-11-30T02:00:00Z".parse().expect("a time"));
         let cluster = Cluster::new(seed, clock, 3);
@@ -22,7 +22,7 @@ impl Night {
     }
 
     /// Lets the world live for some seconds.
-    async fn pass(&self, seconds: u64) {
+    async fn run_for(&self, seconds: u64) {
         let end = crate::clock::sleep(Duration::from_secs(seconds));
         tokio::select! {
             biased;
@@ -66,11 +66,11 @@ fn taints(node: &Value) -> usize {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_cluster_comes_to_rest() {
-    let night = Night::new(1);
-    night.pass(30).await;
+async fn cluster_settles() {
+    let harness = Harness::new(1);
+    harness.run_for(30).await;
     for (app, count) in [("coredns", 2), ("web", 3), ("agent", 3)] {
-        let pods = night.pods(app);
+        let pods = harness.pods(app);
         assert_eq!(pods.len(), count, "{app}");
         assert!(pods.iter().all(|pod| object::is_true(pod, "Ready")), "{app}");
         let mut nodes: Vec<_> = pods.iter().map(|pod| object::text(pod, "/spec/nodeName")).collect();
@@ -78,7 +78,7 @@ async fn a_cluster_comes_to_rest() {
         nodes.dedup();
         assert_eq!(nodes.len(), count, "{app} is spread");
     }
-    let inner = night.cluster.lock();
+    let inner = harness.cluster.lock();
     let slice =
         inner.store.object(&ObjectKey::new("discovery.k8s.io", "endpointslices", "kube-system", "kube-dns-sim"));
     let endpoints = slice.and_then(|slice| slice.pointer("/endpoints")).and_then(Value::as_array).expect("endpoints");
@@ -88,68 +88,68 @@ async fn a_cluster_comes_to_rest() {
     let set = inner.store.object(&ObjectKey::new("apps", "daemonsets", "kube-system", "agent")).expect("it");
     assert_eq!(set.pointer("/status/numberReady"), Some(&json!(3)));
     drop(inner);
-    assert!(object::is_true(&night.node("n1"), "EtcdIsVoter"));
+    assert!(object::is_true(&harness.node("n1"), "EtcdIsVoter"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reboot_within_the_grace_period_shows_in_the_boot_id_alone() {
-    let night = Night::new(2);
-    night.pass(30).await;
-    let before = night.boot_id("n1");
-    night.with(|world, inner, now| world.reboot(inner, "n1", Duration::from_secs(8), now));
+async fn short_reboot_changes_only_the_boot_id() {
+    let harness = Harness::new(2);
+    harness.run_for(30).await;
+    let before = harness.boot_id("n1");
+    harness.with(|world, inner, now| world.reboot(inner, "n1", Duration::from_secs(8), now));
     for _ in 0..20 {
-        night.pass(1).await;
-        assert_eq!((ready(&night.node("n1")).as_str(), taints(&night.node("n1"))), ("True", 0));
+        harness.run_for(1).await;
+        assert_eq!((ready(&harness.node("n1")).as_str(), taints(&harness.node("n1"))), ("True", 0));
     }
-    assert_ne!(night.boot_id("n1"), before);
-    assert!(night.pods("agent").iter().all(|pod| object::is_true(pod, "Ready")));
+    assert_ne!(harness.boot_id("n1"), before);
+    assert!(harness.pods("agent").iter().all(|pod| object::is_true(pod, "Ready")));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_longer_reboot_goes_unknown_and_comes_back() {
-    let night = Night::new(3);
-    night.pass(30).await;
-    night.with(|world, inner, now| world.reboot(inner, "n1", Duration::from_secs(90), now));
-    assert!(night.cluster.lock().servers[0].down);
-    night.pass(70).await;
-    let node = night.node("n1");
+    let harness = Harness::new(3);
+    harness.run_for(30).await;
+    harness.with(|world, inner, now| world.reboot(inner, "n1", Duration::from_secs(90), now));
+    assert!(harness.cluster.lock().servers[0].down);
+    harness.run_for(70).await;
+    let node = harness.node("n1");
     assert_eq!((ready(&node).as_str(), taints(&node)), ("Unknown", 2));
     assert!(!object::is_true(&node, "EtcdIsVoter"));
-    assert!(night.pods("agent").iter().filter(|pod| !object::is_true(pod, "Ready")).count() == 1);
-    night.pass(21).await;
-    let node = night.node("n1");
+    assert!(harness.pods("agent").iter().filter(|pod| !object::is_true(pod, "Ready")).count() == 1);
+    harness.run_for(21).await;
+    let node = harness.node("n1");
     assert_eq!((ready(&node).as_str(), taints(&node)), ("True", 2), "the taint outlives Ready by up to 2 s");
-    night.pass(20).await;
-    assert_eq!(taints(&night.node("n1")), 0);
-    assert!(!night.cluster.lock().servers[0].down);
-    assert!(object::is_true(&night.node("n1"), "EtcdIsVoter"));
+    harness.run_for(20).await;
+    assert_eq!(taints(&harness.node("n1")), 0);
+    assert!(!harness.cluster.lock().servers[0].down);
+    assert!(object::is_true(&harness.node("n1"), "EtcdIsVoter"));
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_crashed_server_stays_listed_for_a_while() {
-    let listed = |night: &Night| {
-        let inner = night.cluster.lock();
+    let listed = |harness: &Harness| {
+        let inner = harness.cluster.lock();
         let key = ObjectKey::new("discovery.k8s.io", "endpointslices", "default", "kubernetes");
         let slice = inner.store.object(&key).expect("the slice");
         slice.pointer("/endpoints").and_then(Value::as_array).map_or(0, Vec::len)
     };
     for (row, crash, after) in [("shut down", false, 2), ("crashed", true, 3)] {
-        let night = Night::new(6);
-        night.pass(5).await;
-        assert_eq!(listed(&night), 3, "{row}");
+        let harness = Harness::new(6);
+        harness.run_for(5).await;
+        assert_eq!(listed(&harness), 3, "{row}");
         if crash {
-            night.with(|world, inner, now| world.power_off(inner, "n3", now));
+            harness.with(|world, inner, now| world.power_off(inner, "n3", now));
         } else {
-            night.with(|world, inner, now| world.reboot(inner, "n3", Duration::from_secs(600), now));
+            harness.with(|world, inner, now| world.reboot(inner, "n3", Duration::from_secs(600), now));
         }
-        night.pass(10).await;
-        assert_eq!(listed(&night), after, "{row}, after 10 s");
-        night.pass(5).await;
-        assert_eq!(listed(&night), 2, "{row}, after 15 s");
-        night.with(|world, _, now| world.power_on("n3", now));
-        night.pass(4).await;
+        harness.run_for(10).await;
+        assert_eq!(listed(&harness), after, "{row}, after 10 s");
+        harness.run_for(5).await;
+        assert_eq!(listed(&harness), 2, "{row}, after 15 s");
+        harness.with(|world, _, now| world.power_on("n3", now));
+        harness.run_for(4).await;
         let back = if crash { 3 } else { 2 };
-        assert_eq!(listed(&night), back, "{row}, back");
+        assert_eq!(listed(&harness), back, "{row}, back");
     }
 }
 
@@ -166,8 +166,8 @@ async fn maint_reads_what_the_world_writes() {
         }
         assert!(count > 0, "no {}", T::SPEC.resource);
     }
-    let night = Night::new(9);
-    night.with(|_, inner, now| {
+    let harness = Harness::new(9);
+    harness.with(|_, inner, now| {
         fixture::register_longhorn(&mut inner.store, now);
         for object in fixture::volume("data", &["n1", "n2"], now) {
             inner.store.seed(object, now).expect("a known kind");
@@ -178,8 +178,8 @@ async fn maint_reads_what_the_world_writes() {
         inner.store.seed(fixture::longhorn_attachment("data", "n1"), now).expect("a known kind");
         inner.store.seed(fixture::autoscaler(now), now).expect("a known kind");
     });
-    night.pass(30).await;
-    night.with(|_, inner, _| {
+    harness.run_for(30).await;
+    harness.with(|_, inner, _| {
         decode::<facts::Node>(inner);
         decode::<facts::Pod>(inner);
         decode::<facts::Deployment>(inner);
@@ -200,14 +200,14 @@ async fn maint_reads_what_the_world_writes() {
 
 #[tokio::test(start_paused = true)]
 async fn an_eviction_moves_the_pod_and_the_budget_follows() {
-    let night = Night::new(4);
-    night.pass(30).await;
-    night.cordon("n1");
-    night.pass(1).await;
-    assert_eq!(taints(&night.node("n1")), 1, "the cordon's taint");
+    let harness = Harness::new(4);
+    harness.run_for(30).await;
+    harness.cordon("n1");
+    harness.run_for(1).await;
+    assert_eq!(taints(&harness.node("n1")), 1, "the cordon's taint");
     let on_target = |pod: &&Value| object::text(pod, "/spec/nodeName") == "n1";
-    let pod = night.pods("web").iter().find(on_target).cloned().expect("a pod");
-    night.with(|_, inner, now| {
+    let pod = harness.pods("web").iter().find(on_target).cloned().expect("a pod");
+    harness.with(|_, inner, now| {
         let context = Context::new(now, "test");
         inner.store.evict("default", object::name(&pod), &json!({}), &context).expect("the budget allows one");
         let mut others = inner.store.all("", "pods").filter(|other| {
@@ -216,23 +216,23 @@ async fn an_eviction_moves_the_pod_and_the_budget_follows() {
         let other = others.next().map(|other| object::name(other).to_owned()).expect("another pod");
         drop(others);
         let refused = inner.store.evict("default", &other, &json!({}), &context).expect_err("no second one");
-        assert_eq!(refused.refusal.code(), 429);
+        assert_eq!(refused.error.code(), 429);
     });
-    night.pass(20).await;
-    let pods = night.pods("web");
+    harness.run_for(20).await;
+    let pods = harness.pods("web");
     assert_eq!((pods.len(), pods.iter().filter(on_target).count()), (3, 0));
     assert!(pods.iter().all(|pod| object::is_true(pod, "Ready")));
-    assert_eq!(night.pods("agent").len(), 3, "daemon pods ignore the cordon");
+    assert_eq!(harness.pods("agent").len(), 3, "daemon pods ignore the cordon");
 }
 
 #[tokio::test(start_paused = true)]
 async fn an_action_pod_reboots_its_node_once() {
     for (row, same, reboots) in [("expected boot ID", true, true), ("another boot ID", false, false)] {
-        let night = Night::new(5);
-        night.pass(30).await;
-        let before = night.boot_id("n2");
+        let harness = Harness::new(5);
+        harness.run_for(30).await;
+        let before = harness.boot_id("n2");
         let expected = if same { before.clone() } else { "another".to_owned() };
-        night.with(|_, inner, now| {
+        harness.with(|_, inner, now| {
             inner.store.seed(
                 json!({"apiVersion": "v1", "kind": "Pod", "metadata": {"name": "act", "namespace": ACTION_NAMESPACE,
                     "annotations": {ACTION_ANNOTATION: "true"}},
@@ -242,23 +242,23 @@ async fn an_action_pod_reboots_its_node_once() {
                 now,
             );
         });
-        night.pass(10).await;
-        assert_eq!(night.with(|world, _, _| world.is_down("n2")), reboots, "{row}");
-        night.pass(300).await;
-        assert_eq!(night.boot_id("n2") != before, reboots, "{row}");
-        assert_eq!(night.pods("act")[0]["status"]["phase"], "Succeeded", "{row}");
-        let after = night.boot_id("n2");
-        night.pass(600).await;
-        assert_eq!(night.boot_id("n2"), after, "{row}: not twice");
+        harness.run_for(10).await;
+        assert_eq!(harness.with(|world, _, _| world.is_down("n2")), reboots, "{row}");
+        harness.run_for(300).await;
+        assert_eq!(harness.boot_id("n2") != before, reboots, "{row}");
+        assert_eq!(harness.pods("act")[0]["status"]["phase"], "Succeeded", "{row}");
+        let after = harness.boot_id("n2");
+        harness.run_for(600).await;
+        assert_eq!(harness.boot_id("n2"), after, "{row}: not twice");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_seed_is_one_night() {
+async fn same_seed_gives_the_same_trace() {
     let hash = async |seed: u64| {
-        let night = Night::new(seed);
-        let client = night.cluster.client(1, "client");
-        night.pass(30).await;
+        let harness = Harness::new(seed);
+        let client = harness.cluster.client(1, "client");
+        harness.run_for(30).await;
         let calls = async {
             for index in 0..20 {
                 let uri = "/api/v1/nodes/n3?fieldManager=test";
@@ -269,14 +269,14 @@ async fn one_seed_is_one_night() {
                 crate::clock::sleep(Duration::from_secs(7)).await;
             }
         };
-        night.with(|world, inner, now| world.reboot(inner, "n1", Duration::from_secs(70), now));
+        harness.with(|world, inner, now| world.reboot(inner, "n1", Duration::from_secs(70), now));
         tokio::select! {
             biased;
-            () = drive(Arc::clone(&night.cluster), Arc::clone(&night.world)) => {}
+            () = drive(Arc::clone(&harness.cluster), Arc::clone(&harness.world)) => {}
             () = calls => {}
         }
-        assert!(night.cluster.lock().trace.steps().len() > 100);
-        night.cluster.trace_hash()
+        assert!(harness.cluster.lock().trace.steps().len() > 100);
+        harness.cluster.trace_hash()
     };
     let (first, second, other) = (hash(7).await, hash(7).await, hash(8).await);
     assert_eq!(first, second);
@@ -286,36 +286,36 @@ async fn one_seed_is_one_night() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pods_go_with_their_owner_with_their_node_and_from_one_that_stays_unreachable() {
-    let night = Night::new(1);
-    night.pass(10).await;
-    night.with(|world, inner, now| world.power_off(inner, "n3", now));
-    let ending = |app| night.pods(app).iter().filter(|pod| object::is_deleting(pod)).count();
-    night.pass(300).await;
+async fn pods_are_removed_with_their_owner_or_a_lost_node() {
+    let harness = Harness::new(1);
+    harness.run_for(10).await;
+    harness.with(|world, inner, now| world.power_off(inner, "n3", now));
+    let ending = |app| harness.pods(app).iter().filter(|pod| object::is_deleting(pod)).count();
+    harness.run_for(300).await;
     assert_eq!(ending("web"), 0);
-    night.pass(60).await;
-    assert_eq!((ending("web"), ending("agent"), night.pods("web").len()), (1, 0, 4));
-    night.with(|_, inner, _| inner.store.remove(&ObjectKey::node("n3")));
-    night.pass(5).await;
-    assert_eq!((night.pods("web").len(), night.pods("agent").len()), (3, 2));
-    night.with(|_, inner, _| inner.store.remove(&ObjectKey::new("apps", "deployments", "default", "web")));
-    night.pass(5).await;
-    assert_eq!(night.pods("web").len(), 0);
+    harness.run_for(60).await;
+    assert_eq!((ending("web"), ending("agent"), harness.pods("web").len()), (1, 0, 4));
+    harness.with(|_, inner, _| inner.store.remove(&ObjectKey::node("n3")));
+    harness.run_for(5).await;
+    assert_eq!((harness.pods("web").len(), harness.pods("agent").len()), (3, 2));
+    harness.with(|_, inner, _| inner.store.remove(&ObjectKey::new("apps", "deployments", "default", "web")));
+    harness.run_for(5).await;
+    assert_eq!(harness.pods("web").len(), 0);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_restart_of_k3s_keeps_the_boot_and_as_a_rule_the_replicas_of_coredns() {
+async fn k3s_restart_keeps_the_boot_id_and_may_reset_coredns() {
     for (resets, replicas) in [(false, 2), (true, 1)] {
-        let night = Night::new(1);
-        night.pass(10).await;
-        let boot = night.boot_id("n1");
-        night.with(|world, inner, now| {
+        let harness = Harness::new(1);
+        harness.run_for(10).await;
+        let boot = harness.boot_id("n1");
+        harness.with(|world, inner, now| {
             world.settings().resets_coredns = resets;
             world.restart_k3s(inner, "n1", Duration::from_secs(15), now);
         });
-        assert!(night.cluster.lock().servers[0].down);
-        night.pass(30).await;
-        assert!(!night.cluster.lock().servers[0].down);
-        assert_eq!((night.boot_id("n1"), night.pods("coredns").len()), (boot, replicas));
+        assert!(harness.cluster.lock().servers[0].down);
+        harness.run_for(30).await;
+        assert!(!harness.cluster.lock().servers[0].down);
+        assert_eq!((harness.boot_id("n1"), harness.pods("coredns").len()), (boot, replicas));
     }
 }

@@ -23,15 +23,15 @@ behaviours!(
 const ALL: &str = "/apis/conformance.maint.dev/v1/widgets";
 
 /// Sees that the definition is there and served, then creates this behaviour's widget.
-async fn make(probe: &Probe) -> Result<(String, super::Reply), Failure> {
+async fn create_widget(probe: &Probe) -> Result<(String, super::Reply), Failure> {
     let definition = json!({"apiVersion": "apiextensions.k8s.io/v1", "kind": "CustomResourceDefinition",
         "metadata": {"name": "widgets.conformance.maint.dev"},
         "spec": {"group": "conformance.maint.dev", "scope": "Cluster",
             "names": {"plural": "widgets", "singular": "widget", "kind": "Widget", "listKind": "WidgetList"},
             "versions": [{"name": "v1", "served": true, "storage": true, "subresources": {"status": {}},
                 "schema": {"openAPIV3Schema": {"type": "object", "x-kubernetes-preserve-unknown-fields": true}}}]}});
-    let made = probe.post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &definition).await?;
-    equal("definition is there", &matches!(made.code, 201 | 409), &true)?;
+    let created = probe.post("/apis/apiextensions.k8s.io/v1/customresourcedefinitions", &definition).await?;
+    equal("definition is there", &matches!(created.code, 201 | 409), &true)?;
     // Just after its creation: 404 as text, then 429 while the storage starts (measured), then 200.
     probe.wait_for(ALL, "/kind", &json!("WidgetList")).await?;
     let one = format!("{ALL}/{}", probe.name);
@@ -45,15 +45,15 @@ async fn make(probe: &Probe) -> Result<(String, super::Reply), Failure> {
 }
 
 async fn custom_create_drops_the_status(probe: &Probe) -> Result<(), Failure> {
-    let (one, made) = make(probe).await?;
-    made.field("/status", Value::Null)?.field("/metadata/generation", json!(1))?;
+    let (one, created) = create_widget(probe).await?;
+    created.field("/status", Value::Null)?.field("/metadata/generation", json!(1))?;
     probe.get(&one).await?.code(200)?.field("/status", Value::Null)?;
     Ok(())
 }
 
 async fn custom_status_put_ignores_spec_labels_and_annotations(probe: &Probe) -> Result<(), Failure> {
-    let (one, made) = make(probe).await?;
-    let mut object = made.json;
+    let (one, created) = create_widget(probe).await?;
+    let mut object = created.json;
     object["status"] = json!({"phase": "Cordoning"});
     object["spec"]["size"] = json!(2);
     object["metadata"]["labels"] = json!({"a": "b"});
@@ -66,8 +66,8 @@ async fn custom_status_put_ignores_spec_labels_and_annotations(probe: &Probe) ->
 }
 
 async fn custom_put_ignores_the_status(probe: &Probe) -> Result<(), Failure> {
-    let (one, made) = make(probe).await?;
-    let mut object = made.json;
+    let (one, created) = create_widget(probe).await?;
+    let mut object = created.json;
     object["status"] = json!({"phase": "Sneaked"});
     let revision = object["metadata"]["resourceVersion"].clone();
     let put = probe.put(&one, &object).await?.code(200)?.field("/status", Value::Null)?;
@@ -76,7 +76,7 @@ async fn custom_put_ignores_the_status(probe: &Probe) -> Result<(), Failure> {
 }
 
 async fn custom_generation_follows_the_spec_only(probe: &Probe) -> Result<(), Failure> {
-    let (one, _) = make(probe).await?;
+    let (one, _) = create_widget(probe).await?;
     for (path, patch, generation) in [
         (one.clone(), json!({"metadata": {"labels": {"a": "b"}}}), 1),
         (format!("{one}/status"), json!({"status": {"phase": "X"}}), 1),
@@ -90,26 +90,26 @@ async fn custom_generation_follows_the_spec_only(probe: &Probe) -> Result<(), Fa
 }
 
 async fn custom_status_put_after_a_change_of_the_spec_is_409(probe: &Probe) -> Result<(), Failure> {
-    let (one, made) = make(probe).await?;
+    let (one, created) = create_widget(probe).await?;
     probe.patch(&one, "merge-patch", &json!({"spec": {"size": 2}})).await?.code(200)?;
-    let mut object = made.json;
+    let mut object = created.json;
     object["status"] = json!({"phase": "Cordoning"});
     probe.put(&format!("{one}/status"), &object).await?.status(409, "Conflict")?;
     Ok(())
 }
 
 async fn custom_status_merge_patch_with_a_stale_revision_is_409(probe: &Probe) -> Result<(), Failure> {
-    let (one, made) = make(probe).await?;
-    let patch = json!({"metadata": {"resourceVersion": made.revision()}, "status": {"phase": "A"}});
+    let (one, created) = create_widget(probe).await?;
+    let patch = json!({"metadata": {"resourceVersion": created.revision()}, "status": {"phase": "A"}});
     probe.patch(&format!("{one}/status"), "merge-patch", &patch).await?.code(200)?;
-    let patch = json!({"metadata": {"resourceVersion": made.revision()}, "status": {"phase": "B"}});
+    let patch = json!({"metadata": {"resourceVersion": created.revision()}, "status": {"phase": "B"}});
     probe.patch(&format!("{one}/status"), "merge-patch", &patch).await?.status(409, "Conflict")?;
     Ok(())
 }
 
 async fn custom_put_without_revision_is_422(probe: &Probe) -> Result<(), Failure> {
-    let (one, made) = make(probe).await?;
-    let mut object = made.json;
+    let (one, created) = create_widget(probe).await?;
+    let mut object = created.json;
     if let Some(metadata) = object["metadata"].as_object_mut() {
         metadata.remove("resourceVersion");
     }
@@ -119,13 +119,13 @@ async fn custom_put_without_revision_is_422(probe: &Probe) -> Result<(), Failure
 }
 
 async fn custom_strategic_merge_patch_is_415(probe: &Probe) -> Result<(), Failure> {
-    let (one, _) = make(probe).await?;
+    let (one, _) = create_widget(probe).await?;
     probe.patch(&one, "strategic-merge-patch", &json!({"spec": {"size": 2}})).await?.code(415)?;
     Ok(())
 }
 
 async fn custom_list_items_keep_their_kind(probe: &Probe) -> Result<(), Failure> {
-    make(probe).await?;
+    create_widget(probe).await?;
     probe.get(ALL).await?.code(200)?.field("/items/0/kind", json!("Widget"))?;
     Ok(())
 }

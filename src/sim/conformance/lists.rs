@@ -19,7 +19,7 @@ behaviours!(
     ]
 );
 
-async fn several(probe: &Probe, count: usize) -> Result<String, Failure> {
+async fn create_config_maps(probe: &Probe, count: usize) -> Result<String, Failure> {
     for index in 0..count {
         let mut body = probe.body();
         body["metadata"]["name"] = json!(format!("{}-{index}", probe.name));
@@ -41,15 +41,15 @@ async fn list_of_a_missing_namespace_is_empty(probe: &Probe) -> Result<(), Failu
 }
 
 async fn list_by_label(probe: &Probe) -> Result<(), Failure> {
-    let path = several(probe, 2).await?;
-    let wanted = vec![format!("{}-0", probe.name), format!("{}-1", probe.name)];
-    equal("names", &names(&probe.get(&path).await?.code(200)?), &wanted)?;
+    let path = create_config_maps(probe, 2).await?;
+    let expected = vec![format!("{}-0", probe.name), format!("{}-1", probe.name)];
+    equal("names", &names(&probe.get(&path).await?.code(200)?), &expected)?;
     let path = format!("{}?labelSelector=behaviour+in+%28nobody%29", probe.config_maps());
     equal("names", &names(&probe.get(&path).await?.code(200)?), &Vec::new())
 }
 
 async fn list_by_name(probe: &Probe) -> Result<(), Failure> {
-    several(probe, 2).await?;
+    create_config_maps(probe, 2).await?;
     let path = format!("{}?fieldSelector=metadata.name%3D{}-1", probe.config_maps(), probe.name);
     equal("names", &names(&probe.get(&path).await?.code(200)?), &vec![format!("{}-1", probe.name)])
 }
@@ -61,7 +61,7 @@ async fn list_by_an_unknown_field_is_400(probe: &Probe) -> Result<(), Failure> {
 }
 
 async fn list_in_pages_shows_each_once_at_one_revision(probe: &Probe) -> Result<(), Failure> {
-    let path = several(probe, 5).await?;
+    let path = create_config_maps(probe, 5).await?;
     let (mut found, mut token, mut revisions) = (Vec::new(), String::new(), Vec::new());
     for page in 0..3 {
         let next = if token.is_empty() { String::new() } else { format!("&continue={token}") };
@@ -76,8 +76,8 @@ async fn list_in_pages_shows_each_once_at_one_revision(probe: &Probe) -> Result<
         revisions.push(reply.revision());
         token = reply.str("/metadata/continue");
     }
-    let wanted: Vec<String> = (0..5).map(|index| format!("{}-{index}", probe.name)).collect();
-    equal("names", &found, &wanted)?;
+    let expected: Vec<String> = (0..5).map(|index| format!("{}-{index}", probe.name)).collect();
+    equal("names", &found, &expected)?;
     equal("no further page", &token.as_str(), &"")?;
     equal("one revision", &revisions.iter().all(|revision| *revision == revisions[0]), &true)
 }
@@ -100,7 +100,7 @@ async fn list_shows_the_most_recent_write(probe: &Probe) -> Result<(), Failure> 
 }
 
 async fn items_of_a_built_in_list_have_no_kind(probe: &Probe) -> Result<(), Failure> {
-    let path = several(probe, 1).await?;
+    let path = create_config_maps(probe, 1).await?;
     let list = probe.get(&path).await?.code(200)?;
     list.field("/items/0/kind", Value::Null)?.field("/items/0/apiVersion", Value::Null)?;
     Ok(())

@@ -23,7 +23,7 @@ fn path(probe: &Probe) -> String {
     format!("/api/v1/nodes/{}", probe.capabilities.node.as_deref().unwrap_or_default())
 }
 
-async fn set(probe: &Probe, manager: &str, cordoned: bool) -> Result<super::Reply, Failure> {
+async fn set_cordon(probe: &Probe, manager: &str, cordoned: bool) -> Result<super::Reply, Failure> {
     let value = if cordoned { json!(true) } else { Value::Null };
     let patch = json!({"spec": {"unschedulable": value}});
     probe.patch(&format!("{}?fieldManager={manager}", path(probe)), "merge-patch", &patch).await?.code(200)
@@ -38,28 +38,28 @@ fn owners(node: &super::Reply) -> Vec<String> {
 }
 
 async fn node_cordon_is_owned_by_its_field_manager(probe: &Probe) -> Result<(), Failure> {
-    set(probe, "reset", false).await?;
-    let node = set(probe, "maint", true).await?.field("/spec/unschedulable", json!(true))?;
+    set_cordon(probe, "reset", false).await?;
+    let node = set_cordon(probe, "maint", true).await?.field("/spec/unschedulable", json!(true))?;
     equal("owners", &owners(&node), &vec!["maint".to_owned()])?;
-    set(probe, "reset", false).await.map(drop)
+    set_cordon(probe, "reset", false).await.map(drop)
 }
 
 async fn node_cordon_by_another_keeps_the_first_owner(probe: &Probe) -> Result<(), Failure> {
-    set(probe, "reset", false).await?;
-    set(probe, "maint", true).await?;
-    let node = set(probe, "somebody", true).await?;
+    set_cordon(probe, "reset", false).await?;
+    set_cordon(probe, "maint", true).await?;
+    let node = set_cordon(probe, "somebody", true).await?;
     equal("owners", &owners(&node), &vec!["maint".to_owned()])?;
-    set(probe, "reset", false).await.map(drop)
+    set_cordon(probe, "reset", false).await.map(drop)
 }
 
 async fn node_uncordon_leaves_no_owner(probe: &Probe) -> Result<(), Failure> {
-    set(probe, "maint", true).await?;
-    let node = set(probe, "somebody", false).await?.field("/spec/unschedulable", Value::Null)?;
+    set_cordon(probe, "maint", true).await?;
+    let node = set_cordon(probe, "somebody", false).await?.field("/spec/unschedulable", Value::Null)?;
     equal("owners", &owners(&node), &Vec::new())
 }
 
 async fn node_cordon_with_a_stale_revision_is_409(probe: &Probe) -> Result<(), Failure> {
-    let stale = set(probe, "reset", false).await?.revision();
+    let stale = set_cordon(probe, "reset", false).await?.revision();
     let note = json!({"metadata": {"annotations": {"maint.dev/conformance": probe.name}}});
     probe.patch(&path(probe), "merge-patch", &note).await?.code(200)?;
     let patch = json!({"metadata": {"resourceVersion": stale}, "spec": {"unschedulable": true}});
@@ -69,7 +69,7 @@ async fn node_cordon_with_a_stale_revision_is_409(probe: &Probe) -> Result<(), F
 }
 
 async fn node_cordon_and_annotation_are_one_write(probe: &Probe) -> Result<(), Failure> {
-    set(probe, "reset", false).await?;
+    set_cordon(probe, "reset", false).await?;
     let patch = json!({"metadata": {"annotations": {"maint.dev/conformance-owner": "x"}},
         "spec": {"unschedulable": true}});
     let node = probe.patch(&path(probe), "merge-patch", &patch).await?.code(200)?;
@@ -86,11 +86,11 @@ async fn node_cordon_and_annotation_are_one_write(probe: &Probe) -> Result<(), F
 async fn nodes_are_selected_by_unschedulable(probe: &Probe) -> Result<(), Failure> {
     let name = probe.capabilities.node.clone().unwrap_or_default();
     for cordoned in [true, false] {
-        set(probe, "maint", cordoned).await?;
+        set_cordon(probe, "maint", cordoned).await?;
         let list = probe.get("/api/v1/nodes?fieldSelector=spec.unschedulable%3Dtrue").await?.code(200)?;
         let items = list.json.get("items").and_then(Value::as_array).cloned().unwrap_or_default();
-        let there = items.iter().any(|item| item.pointer("/metadata/name") == Some(&json!(name)));
-        equal("selected", &there, &cordoned)?;
+        let found_in_list = items.iter().any(|item| item.pointer("/metadata/name") == Some(&json!(name)));
+        equal("selected", &found_in_list, &cordoned)?;
     }
     Ok(())
 }
@@ -104,9 +104,9 @@ async fn node_status_merges_conditions_by_type(probe: &Probe) -> Result<(), Fail
         let node = probe.patch(&status, "strategic-merge-patch", &patch).await?.code(200)?;
         let conditions = node.json.pointer("/status/conditions").and_then(Value::as_array).cloned();
         let conditions = conditions.unwrap_or_default();
-        let ours: Vec<_> = conditions.iter().filter(|entry| entry["type"] == "MaintConformance").collect();
-        equal("entries of the type", &ours.len(), &1)?;
-        equal("status", &ours[0]["status"], &json!(value))?;
+        let matching: Vec<_> = conditions.iter().filter(|entry| entry["type"] == "MaintConformance").collect();
+        equal("entries of the type", &matching.len(), &1)?;
+        equal("status", &matching[0]["status"], &json!(value))?;
         equal("Ready is still there", &conditions.iter().any(|entry| entry["type"] == "Ready"), &true)?;
     }
     let gone = json!({"status": {"conditions": [{"type": "MaintConformance", "$patch": "delete"}]}});
@@ -115,7 +115,7 @@ async fn node_status_merges_conditions_by_type(probe: &Probe) -> Result<(), Fail
 }
 
 async fn node_status_patch_takes_annotations_along_but_no_spec(probe: &Probe) -> Result<(), Failure> {
-    set(probe, "reset", false).await?;
+    set_cordon(probe, "reset", false).await?;
     let status = format!("{}/status", path(probe));
     let patch = json!({"metadata": {"annotations": {"maint.dev/via": "status"}}, "spec": {"unschedulable": true}});
     let node = probe.patch(&status, "merge-patch", &patch).await?.code(200)?;

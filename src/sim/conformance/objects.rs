@@ -41,16 +41,16 @@ behaviours!(
 );
 
 async fn create_gives_uid_revision_and_time(probe: &Probe) -> Result<(), Failure> {
-    let made = probe.make().await?;
+    let created = probe.create_config_map().await?;
     for field in ["/metadata/uid", "/metadata/resourceVersion", "/metadata/creationTimestamp"] {
-        equal(field, &made.str(field).is_empty(), &false)?;
+        equal(field, &created.str(field).is_empty(), &false)?;
     }
-    made.field("/metadata/namespace", json!(probe.capabilities.namespace))?;
+    created.field("/metadata/namespace", json!(probe.capabilities.namespace))?;
     Ok(())
 }
 
 async fn create_of_a_taken_name_is_409_already_exists(probe: &Probe) -> Result<(), Failure> {
-    probe.make().await?;
+    probe.create_config_map().await?;
     let again = probe.post(&probe.config_maps(), &probe.body()).await?.status(409, "AlreadyExists")?;
     again.field("/message", json!(format!("configmaps \"{}\" already exists", probe.name)))?;
     Ok(())
@@ -58,8 +58,8 @@ async fn create_of_a_taken_name_is_409_already_exists(probe: &Probe) -> Result<(
 
 async fn create_with_generate_name(probe: &Probe) -> Result<(), Failure> {
     let body = json!({"apiVersion": "v1", "kind": "ConfigMap", "metadata": {"generateName": "generated-"}});
-    let made = probe.post(&probe.config_maps(), &body).await?.code(201)?;
-    let name = made.str("/metadata/name");
+    let created = probe.post(&probe.config_maps(), &body).await?.code(201)?;
+    let name = created.str("/metadata/name");
     equal("length of the name", &(name.starts_with("generated-"), name.len()), &(true, "generated-".len() + 5))
 }
 
@@ -140,7 +140,7 @@ async fn lease_put_creates(probe: &Probe) -> Result<(), Failure> {
 }
 
 async fn put_with_the_current_revision_is_200(probe: &Probe) -> Result<(), Failure> {
-    let mut object = probe.make().await?.json;
+    let mut object = probe.create_config_map().await?.json;
     let before = object["metadata"]["resourceVersion"].clone();
     object["data"]["key"] = json!("new");
     let put = probe.put(&probe.config_map(), &object).await?.code(200)?;
@@ -148,22 +148,22 @@ async fn put_with_the_current_revision_is_200(probe: &Probe) -> Result<(), Failu
 }
 
 async fn put_with_a_stale_revision_is_409(probe: &Probe) -> Result<(), Failure> {
-    let mut object = probe.make().await?.json;
+    let mut object = probe.create_config_map().await?.json;
     object["data"]["key"] = json!("new");
     probe.put(&probe.config_map(), &object).await?.code(200)?;
     object["data"]["key"] = json!("newer");
     let reply = probe.put(&probe.config_map(), &object).await?.status(409, "Conflict")?;
-    let wanted = format!(
+    let expected = format!(
         "Operation cannot be fulfilled on configmaps \"{}\": the object has been modified; please apply your \
          changes to the latest version and try again",
         probe.name
     );
-    reply.field("/message", json!(wanted))?;
+    reply.field("/message", json!(expected))?;
     Ok(())
 }
 
 async fn put_without_revision_is_200(probe: &Probe) -> Result<(), Failure> {
-    probe.make().await?;
+    probe.create_config_map().await?;
     let mut body = probe.body();
     body["data"]["key"] = json!("new");
     probe.put(&probe.config_map(), &body).await?.code(200)?.field("/data/key", json!("new"))?;
@@ -171,14 +171,14 @@ async fn put_without_revision_is_200(probe: &Probe) -> Result<(), Failure> {
 }
 
 async fn put_with_another_uid_is_409(probe: &Probe) -> Result<(), Failure> {
-    let mut object = probe.make().await?.json;
+    let mut object = probe.create_config_map().await?.json;
     object["metadata"]["uid"] = json!("6f8b7a1c-0000-4000-8000-000000000000");
     probe.put(&probe.config_map(), &object).await?.status(409, "Conflict")?;
     Ok(())
 }
 
 async fn put_of_another_name_is_400(probe: &Probe) -> Result<(), Failure> {
-    let mut object = probe.make().await?.json;
+    let mut object = probe.create_config_map().await?.json;
     object["metadata"]["name"] = json!("another");
     probe.put(&probe.config_map(), &object).await?.status(400, "BadRequest")?;
     Ok(())
@@ -190,13 +190,13 @@ async fn put_of_a_missing_object_is_404(probe: &Probe) -> Result<(), Failure> {
 }
 
 async fn put_of_nothing_new_keeps_the_revision(probe: &Probe) -> Result<(), Failure> {
-    let object = probe.make().await?;
+    let object = probe.create_config_map().await?;
     let again = probe.put(&probe.config_map(), &object.json).await?.code(200)?;
     equal("revision", &again.revision(), &object.revision())
 }
 
 async fn delete_answers_success_with_the_uid(probe: &Probe) -> Result<(), Failure> {
-    let uid = probe.make().await?.at("/metadata/uid");
+    let uid = probe.create_config_map().await?.at("/metadata/uid");
     let reply = probe.delete(&probe.config_map(), &json!({})).await?.code(200)?;
     reply
         .field("/status", json!("Success"))?
@@ -212,7 +212,7 @@ async fn delete_of_a_missing_object_is_404(probe: &Probe) -> Result<(), Failure>
 }
 
 async fn delete_with_another_uid_is_409(probe: &Probe) -> Result<(), Failure> {
-    probe.make().await?;
+    probe.create_config_map().await?;
     let options = json!({"preconditions": {"uid": "6f8b7a1c-0000-4000-8000-000000000000"}});
     probe.delete(&probe.config_map(), &options).await?.status(409, "Conflict")?;
     probe.get(&probe.config_map()).await?.code(200)?;
@@ -220,14 +220,14 @@ async fn delete_with_another_uid_is_409(probe: &Probe) -> Result<(), Failure> {
 }
 
 async fn delete_with_a_stale_revision_is_409(probe: &Probe) -> Result<(), Failure> {
-    let made = probe.make().await?;
+    let created = probe.create_config_map().await?;
     probe.patch(&probe.config_map(), "merge-patch", &json!({"data": {"key": "new"}})).await?.code(200)?;
-    let options = json!({"preconditions": {"resourceVersion": made.revision()}});
+    let options = json!({"preconditions": {"resourceVersion": created.revision()}});
     probe.delete(&probe.config_map(), &options).await?.status(409, "Conflict")?;
     Ok(())
 }
 
-async fn kept(probe: &Probe) -> Result<(), Failure> {
+async fn delete_with_finalizer(probe: &Probe) -> Result<(), Failure> {
     let mut body = probe.body();
     body["metadata"]["finalizers"] = json!(["maint.dev/conformance"]);
     probe.post(&probe.config_maps(), &body).await?.code(201)?;
@@ -235,7 +235,7 @@ async fn kept(probe: &Probe) -> Result<(), Failure> {
     Ok(())
 }
 
-async fn release(probe: &Probe) -> Result<(), Failure> {
+async fn remove_finalizer(probe: &Probe) -> Result<(), Failure> {
     let patch = json!({"metadata": {"finalizers": null}});
     probe.patch(&probe.config_map(), "merge-patch", &patch).await?.code(200)?;
     probe.get(&probe.config_map()).await?.code(404)?;
@@ -243,17 +243,17 @@ async fn release(probe: &Probe) -> Result<(), Failure> {
 }
 
 async fn a_finalizer_keeps_the_object_until_it_goes(probe: &Probe) -> Result<(), Failure> {
-    kept(probe).await?;
+    delete_with_finalizer(probe).await?;
     let object = probe.get(&probe.config_map()).await?.code(200)?;
     equal("deletionTimestamp", &object.at("/metadata/deletionTimestamp").is_string(), &true)?;
-    release(probe).await
+    remove_finalizer(probe).await
 }
 
 async fn a_deleted_name_is_taken_while_a_finalizer_keeps_it(probe: &Probe) -> Result<(), Failure> {
-    kept(probe).await?;
+    delete_with_finalizer(probe).await?;
     let again = probe.post(&probe.config_maps(), &probe.body()).await?.status(409, "AlreadyExists")?;
     equal("message", &again.str("/message").starts_with("object is being deleted"), &true)?;
-    release(probe).await
+    remove_finalizer(probe).await
 }
 
 fn lease(probe: &Probe) -> (String, String, Value) {
@@ -266,10 +266,10 @@ fn lease(probe: &Probe) -> (String, String, Value) {
 
 async fn lease_put_is_a_compare_and_swap(probe: &Probe) -> Result<(), Failure> {
     let (all, one, body) = lease(probe);
-    let made = probe.post(&all, &body).await?.code(201)?.json;
-    let mut first = made.clone();
+    let created = probe.post(&all, &body).await?.code(201)?.json;
+    let mut first = created.clone();
     first["spec"]["holderIdentity"] = json!("b");
-    let mut second = made;
+    let mut second = created;
     second["spec"]["holderIdentity"] = json!("c");
     probe.put(&one, &first).await?.code(200)?;
     probe.put(&one, &second).await?.status(409, "Conflict")?;
@@ -282,14 +282,14 @@ async fn lease_put_without_revision_is_422(probe: &Probe) -> Result<(), Failure>
     probe.post(&all, &body).await?.code(201)?;
     let reply = probe.put(&one, &body).await?.status(422, "Invalid")?;
     let why = "metadata.resourceVersion: Invalid value: 0: must be specified for an update";
-    let wanted = format!("leases.coordination.k8s.io \"{}\" is invalid: {why}", probe.name);
-    reply.field("/message", json!(wanted))?;
+    let expected = format!("leases.coordination.k8s.io \"{}\" is invalid: {why}", probe.name);
+    reply.field("/message", json!(expected))?;
     Ok(())
 }
 
 async fn lease_keeps_microseconds(probe: &Probe) -> Result<(), Failure> {
     let (all, _, body) = lease(probe);
-    let made = probe.post(&all, &body).await?.code(201)?;
-    made.field("/spec/renewTime", json!("2026-11-30T02:00:00.123456Z"))?;
+    let created = probe.post(&all, &body).await?.code(201)?;
+    created.field("/spec/renewTime", json!("2026-11-30T02:00:00.123456Z"))?;
     Ok(())
 }

@@ -15,14 +15,14 @@ use super::Capabilities;
 pub enum Failure {
     /// No answer.
     #[error("{0}: no answer: {1}")]
-    Unanswered(String, String),
+    NoResponse(String, String),
     /// Another answer.
-    #[error("{what}: wanted {wanted}, found {found}")]
-    Other {
+    #[error("{what}: wanted {expected}, found {found}")]
+    Mismatch {
         /// What was looked at.
         what: String,
         /// What it should be.
-        wanted: String,
+        expected: String,
         /// What it is.
         found: String,
     },
@@ -32,7 +32,7 @@ pub enum Failure {
 #[derive(Debug, Clone)]
 pub struct Reply {
     /// What was asked.
-    pub asked: String,
+    pub request: String,
     /// HTTP code.
     pub code: u16,
     /// Headers.
@@ -66,12 +66,12 @@ impl Reply {
     ///
     /// # Errors
     /// If it is another.
-    pub fn code(self, wanted: u16) -> Result<Self, Failure> {
-        if self.code == wanted {
+    pub fn code(self, expected: u16) -> Result<Self, Failure> {
+        if self.code == expected {
             return Ok(self);
         }
         let found = format!("{} {}", self.code, self.text.chars().take(400).collect::<String>());
-        Err(Failure::Other { what: self.asked, wanted: wanted.to_string(), found })
+        Err(Failure::Mismatch { what: self.request, expected: expected.to_string(), found })
     }
 
     /// Demands a field's value; null for absent.
@@ -79,8 +79,8 @@ impl Reply {
     /// # Errors
     /// If it is another.
     #[expect(clippy::needless_pass_by_value, reason = "every caller makes it in place")]
-    pub fn field(self, pointer: &str, wanted: Value) -> Result<Self, Failure> {
-        equal(&format!("{} {pointer}", self.asked), &self.at(pointer), &wanted)?;
+    pub fn field(self, pointer: &str, expected: Value) -> Result<Self, Failure> {
+        equal(&format!("{} {pointer}", self.request), &self.at(pointer), &expected)?;
         Ok(self)
     }
 
@@ -97,11 +97,11 @@ impl Reply {
 ///
 /// # Errors
 /// If they are not.
-pub fn equal<T: PartialEq + Debug>(what: &str, found: &T, wanted: &T) -> Result<(), Failure> {
-    if found == wanted {
+pub fn equal<T: PartialEq + Debug>(what: &str, found: &T, expected: &T) -> Result<(), Failure> {
+    if found == expected {
         return Ok(());
     }
-    Err(Failure::Other { what: what.to_owned(), wanted: format!("{wanted:?}"), found: format!("{found:?}") })
+    Err(Failure::Mismatch { what: what.to_owned(), expected: format!("{expected:?}"), found: format!("{found:?}") })
 }
 
 /// The client of one behaviour.
@@ -147,26 +147,26 @@ impl Probe {
         kind: &str,
         body: Option<&Value>,
     ) -> Result<http::Response<Body>, Failure> {
-        let asked = format!("{method} {path}");
-        let unanswered = |error: &dyn std::fmt::Display| Failure::Unanswered(asked.clone(), error.to_string());
+        let request_line = format!("{method} {path}");
+        let no_response = |error: &dyn std::fmt::Display| Failure::NoResponse(request_line.clone(), error.to_string());
         let mut request = http::Request::builder().method(method).uri(path);
         if body.is_some() {
             request = request.header("Content-Type", kind);
         }
         let bytes = body.map(|body| body.to_string().into_bytes()).unwrap_or_default();
-        let request = request.body(Body::from(bytes)).map_err(|error| unanswered(&error))?;
-        self.client.send(request).await.map_err(|error| unanswered(&error))
+        let request = request.body(Body::from(bytes)).map_err(|error| no_response(&error))?;
+        self.client.send(request).await.map_err(|error| no_response(&error))
     }
 
-    async fn ask(&self, method: &str, path: &str, kind: &str, body: Option<&Value>) -> Result<Reply, Failure> {
+    async fn request(&self, method: &str, path: &str, kind: &str, body: Option<&Value>) -> Result<Reply, Failure> {
         let response = self.send(method, path, kind, body).await?;
-        let asked = format!("{method} {path}");
+        let request_line = format!("{method} {path}");
         let (parts, body) = response.into_parts();
         let bytes =
-            body.collect_bytes().await.map_err(|error| Failure::Unanswered(asked.clone(), error.to_string()))?;
+            body.collect_bytes().await.map_err(|error| Failure::NoResponse(request_line.clone(), error.to_string()))?;
         let text = String::from_utf8_lossy(&bytes).into_owned();
         let json = serde_json::from_str(&text).unwrap_or(Value::Null);
-        Ok(Reply { asked, code: parts.status.as_u16(), headers: parts.headers, text, json })
+        Ok(Reply { request: request_line, code: parts.status.as_u16(), headers: parts.headers, text, json })
     }
 
     /// GET.
@@ -174,27 +174,27 @@ impl Probe {
     /// # Errors
     /// If there is no answer; the same holds for all below.
     pub async fn get(&self, path: &str) -> Result<Reply, Failure> {
-        self.ask("GET", path, "", None).await
+        self.request("GET", path, "", None).await
     }
 
     /// POST.
     pub async fn post(&self, path: &str, body: &Value) -> Result<Reply, Failure> {
-        self.ask("POST", path, "application/json", Some(body)).await
+        self.request("POST", path, "application/json", Some(body)).await
     }
 
     /// PUT.
     pub async fn put(&self, path: &str, body: &Value) -> Result<Reply, Failure> {
-        self.ask("PUT", path, "application/json", Some(body)).await
+        self.request("PUT", path, "application/json", Some(body)).await
     }
 
     /// PATCH, as `merge-patch`, `json-patch` or `strategic-merge-patch`.
     pub async fn patch(&self, path: &str, form: &str, body: &Value) -> Result<Reply, Failure> {
-        self.ask("PATCH", path, &format!("application/{form}+json"), Some(body)).await
+        self.request("PATCH", path, &format!("application/{form}+json"), Some(body)).await
     }
 
     /// DELETE.
     pub async fn delete(&self, path: &str, options: &Value) -> Result<Reply, Failure> {
-        self.ask("DELETE", path, "application/json", Some(options)).await
+        self.request("DELETE", path, "application/json", Some(options)).await
     }
 
     /// The events of a watch until the server ends it; give it a short `timeoutSeconds`.
@@ -203,18 +203,19 @@ impl Probe {
         let lines = reply.text.lines().filter(|line| !line.is_empty());
         lines
             .map(|line| {
-                serde_json::from_str(line).map_err(|error| Failure::Unanswered(reply.asked.clone(), error.to_string()))
+                serde_json::from_str(line)
+                    .map_err(|error| Failure::NoResponse(reply.request.clone(), error.to_string()))
             })
             .collect()
     }
 
     /// Watches until `wanted` events came, without waiting for the server's end.
-    pub async fn watch_until(&self, path: &str, wanted: usize) -> Result<Vec<Value>, Failure> {
+    pub async fn watch_until(&self, path: &str, expected: usize) -> Result<Vec<Value>, Failure> {
         let mut body = self.send("GET", path, "", None).await?.into_body();
         let (mut text, mut events) = (String::new(), Vec::new());
-        while events.len() < wanted {
+        while events.len() < expected {
             let Some(frame) = body.frame().await else { break };
-            let frame = frame.map_err(|error| Failure::Unanswered(path.to_owned(), error.to_string()))?;
+            let frame = frame.map_err(|error| Failure::NoResponse(path.to_owned(), error.to_string()))?;
             text.push_str(&String::from_utf8_lossy(frame.data_ref().map_or(&[][..], |bytes| bytes)));
             while let Some((line, rest)) = text.split_once('\n') {
                 events.extend(serde_json::from_str::<Value>(line));
@@ -225,7 +226,7 @@ impl Probe {
     }
 
     /// Creates this behaviour's ConfigMap with `data.key` = `value`.
-    pub async fn make(&self) -> Result<Reply, Failure> {
+    pub async fn create_config_map(&self) -> Result<Reply, Failure> {
         self.post(&self.config_maps(), &self.body()).await?.code(201)
     }
 
@@ -237,14 +238,14 @@ impl Probe {
     }
 
     /// Waits until a field has a value, up to 20 seconds: a controller may have to follow.
-    pub async fn wait_for(&self, path: &str, pointer: &str, wanted: &Value) -> Result<Reply, Failure> {
+    pub async fn wait_for(&self, path: &str, pointer: &str, expected: &Value) -> Result<Reply, Failure> {
         for _ in 0..200 {
             let reply = self.get(path).await?;
-            if reply.code == 200 && reply.at(pointer) == *wanted {
+            if reply.code == 200 && reply.at(pointer) == *expected {
                 return Ok(reply);
             }
             crate::clock::sleep(Duration::from_millis(100)).await;
         }
-        self.get(path).await?.code(200)?.field(pointer, wanted.clone())
+        self.get(path).await?.code(200)?.field(pointer, expected.clone())
     }
 }

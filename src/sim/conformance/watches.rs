@@ -19,7 +19,7 @@ behaviours!(
 );
 
 /// What needs a forgotten revision.
-pub(super) const OF_FORGOTTEN: &[super::Behaviour] = &[super::Behaviour {
+pub(super) const WITH_COMPACTED_REVISION: &[super::Behaviour] = &[super::Behaviour {
     name: "watch_from_a_forgotten_revision_is_410",
     needs: Needs::Forgotten,
     run: |probe| Box::pin(watch_from_a_forgotten_revision_is_410(probe)),
@@ -40,7 +40,7 @@ async fn start(probe: &Probe) -> Result<String, Failure> {
 
 async fn watch_from_a_revision_shows_what_came_after_it(probe: &Probe) -> Result<(), Failure> {
     let from = start(probe).await?;
-    probe.make().await?;
+    probe.create_config_map().await?;
     probe.patch(&probe.config_map(), "merge-patch", &json!({"data": {"key": "new"}})).await?.code(200)?;
     probe.delete(&probe.config_map(), &json!({})).await?.code(200)?;
     let events = probe.watch(&watch(probe, &from)).await?;
@@ -48,7 +48,7 @@ async fn watch_from_a_revision_shows_what_came_after_it(probe: &Probe) -> Result
 }
 
 async fn watch_without_revision_starts_with_what_is_there(probe: &Probe) -> Result<(), Failure> {
-    probe.make().await?;
+    probe.create_config_map().await?;
     let events = probe.watch(&watch(probe, "")).await?;
     equal("events", &types(&events), &vec!["ADDED".to_owned()])?;
     equal("kind", &events[0].pointer("/object/kind"), &Some(&json!("ConfigMap")))
@@ -56,7 +56,7 @@ async fn watch_without_revision_starts_with_what_is_there(probe: &Probe) -> Resu
 
 async fn watch_sees_an_object_leave_its_selection_as_deleted(probe: &Probe) -> Result<(), Failure> {
     let from = start(probe).await?;
-    probe.make().await?;
+    probe.create_config_map().await?;
     let patch = json!({"metadata": {"labels": {"behaviour": "another"}}});
     probe.patch(&probe.config_map(), "merge-patch", &patch).await?.code(200)?;
     let events = probe.watch(&watch(probe, &from)).await?;
@@ -71,13 +71,13 @@ async fn watch_ends_after_its_timeout(probe: &Probe) -> Result<(), Failure> {
 async fn watch_sees_later_changes(probe: &Probe) -> Result<(), Failure> {
     let from = start(probe).await?;
     let path = watch(probe, &from).replace("timeoutSeconds=1", "timeoutSeconds=20");
-    let (events, made) = tokio::join!(biased; probe.watch_until(&path, 1), probe.make());
-    made?;
+    let (events, created) = tokio::join!(biased; probe.watch_until(&path, 1), probe.create_config_map());
+    created?;
     equal("events", &types(&events?), &vec!["ADDED".to_owned()])
 }
 
 async fn watch_from_a_forgotten_revision_is_410(probe: &Probe) -> Result<(), Failure> {
-    let forgotten = probe.capabilities.forgotten.unwrap_or(1).to_string();
+    let forgotten = probe.capabilities.compacted_revision.unwrap_or(1).to_string();
     let reply = probe.get(&watch(probe, &forgotten)).await?;
     if reply.code == 410 {
         return Ok(());
@@ -90,12 +90,12 @@ async fn watch_from_a_forgotten_revision_is_410(probe: &Probe) -> Result<(), Fai
 }
 
 async fn watch_event_of_a_deletion_has_a_newer_revision(probe: &Probe) -> Result<(), Failure> {
-    let made = probe.make().await?.revision();
+    let created = probe.create_config_map().await?.revision();
     probe.delete(&probe.config_map(), &json!({})).await?.code(200)?;
-    let events = probe.watch(&watch(probe, &made)).await?;
+    let events = probe.watch(&watch(probe, &created)).await?;
     equal("events", &types(&events), &vec!["DELETED".to_owned()])?;
     let revision = events[0].pointer("/object/metadata/resourceVersion").and_then(Value::as_str).unwrap_or_default();
-    equal("newer", &(revision.parse::<u64>().ok() > made.parse::<u64>().ok()), &true)
+    equal("newer", &(revision.parse::<u64>().ok() > created.parse::<u64>().ok()), &true)
 }
 
 async fn watch_from_a_later_revision_waits(probe: &Probe) -> Result<(), Failure> {

@@ -15,19 +15,19 @@ use serde_json::Value;
 use crate::trace::Step;
 
 /// The client that a story's own sentences have in the trace.
-pub const STORY: &str = "story";
+pub const NARRATOR_CLIENT: &str = "story";
 
 /// Who says a line.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Voice {
+pub enum LineSource {
     /// The narrator: what happens outside, and why.
-    Story,
+    Narrator,
     /// A run of maint, as its record says it.
     Maint,
     /// kured's log.
     Kured,
     /// A message that maint sent.
-    Message,
+    Notification,
 }
 
 /// A line of the night.
@@ -36,15 +36,15 @@ pub struct Line {
     /// When it could be seen.
     pub at: Timestamp,
     /// Who says it.
-    pub voice: Voice,
+    pub source: LineSource,
     /// The node that it is about; for a message how severe it is; else empty.
-    pub about: String,
+    pub label: String,
     /// What is said; messages may have several lines.
     pub text: String,
 }
 
 /// Why a phase is there, told when a run comes to it first.
-const WHY: &[(Phase, &str)] = &[
+const PHASE_EXPLANATIONS: &[(Phase, &str)] = &[
     (
         Phase::Cordoning,
         "All gates agree for this node. It is cordoned first: kured then finds it unschedulable, and leaves the uncordon \
@@ -81,7 +81,7 @@ const WHY: &[(Phase, &str)] = &[
 ];
 
 /// Beginnings of lines of kured's log that move nothing.
-const NOT_TOLD: &[&str] = &[
+const IGNORED_LOG_PREFIXES: &[&str] = &[
     "Kubernetes Reboot Daemon",
     "Node ID",
     "Lock Annotation",
@@ -93,14 +93,14 @@ const NOT_TOLD: &[&str] = &[
 ];
 
 /// Reasons of the window that are told once for all nodes.
-const CLOSED: &[&str] = &["(OutsideWindow)", "(WindowTooShort)"];
+const WINDOW_REASONS: &[&str] = &["(OutsideWindow)", "(WindowTooShort)"];
 
 #[derive(Debug)]
 struct Run {
     follow: Follow,
-    now: Maintenance,
+    latest: Maintenance,
     /// Sentences that were told, without what only differs in seconds.
-    told: BTreeSet<String>,
+    printed: BTreeSet<String>,
 }
 
 /// Remembers what was told.
@@ -124,8 +124,8 @@ struct Log {
 impl Narrator {
     /// What a step of the trace tells.
     pub fn step(&mut self, step: &Step) -> Vec<Line> {
-        if step.client == STORY {
-            return vec![line(step.at, Voice::Story, "", &step.path)];
+        if step.client == NARRATOR_CLIENT {
+            return vec![line(step.at, LineSource::Narrator, "", &step.path)];
         }
         let mut lines = Vec::new();
         for change in &step.changes {
@@ -146,39 +146,40 @@ impl Narrator {
         let phase = record.phase();
         let run = self.runs.entry(name).or_insert_with(|| Run {
             follow: Follow::from_start(at),
-            now: record.clone(),
-            told: BTreeSet::new(),
+            latest: record.clone(),
+            printed: BTreeSet::new(),
         });
-        let mut news: Vec<String> = run.follow.told(&record, at).into_iter().map(|(_, text)| text).collect();
+        let mut new_lines: Vec<String> =
+            run.follow.new_entries(&record, at).into_iter().map(|(_, text)| text).collect();
         // That the window is not open yet, or not any more, is the same for all of them.
-        news.retain(|text| {
-            let closed = CLOSED.iter().any(|reason| text.contains(reason));
-            (!closed || !std::mem::replace(&mut self.closed, true)) && run.told.insert(sentence(text))
+        new_lines.retain(|text| {
+            let closed = WINDOW_REASONS.iter().any(|reason| text.contains(reason));
+            (!closed || !std::mem::replace(&mut self.closed, true)) && run.printed.insert(dedup_key(text))
         });
-        let mut lines: Vec<Line> = news.iter().map(|text| line(at, Voice::Maint, &node, text)).collect();
-        run.now = record;
-        let outbox = run.now.status.as_ref().map(|status| status.outbox.clone()).unwrap_or_default();
+        let mut lines: Vec<Line> = new_lines.iter().map(|text| line(at, LineSource::Maint, &node, text)).collect();
+        run.latest = record;
+        let outbox = run.latest.status.as_ref().map(|status| status.outbox.clone()).unwrap_or_default();
         if !self.explained.contains(&phase)
-            && let Some((_, why)) = WHY.iter().find(|(of, _)| *of == phase)
+            && let Some((_, why)) = PHASE_EXPLANATIONS.iter().find(|(of, _)| *of == phase)
         {
             self.explained.push(phase);
-            lines.push(line(at, Voice::Story, "", why));
+            lines.push(line(at, LineSource::Narrator, "", why));
         }
-        lines.extend(self.messages(&outbox, at));
+        lines.extend(self.notifications(&outbox, at));
         lines
     }
 
     fn report(&mut self, object: &Value, at: Timestamp) -> Vec<Line> {
         let Ok(report) = serde_json::from_value::<MaintenanceReport>(object.clone()) else { return Vec::new() };
         let outbox = report.status.map(|status| status.outbox).unwrap_or_default();
-        self.messages(&outbox, at)
+        self.notifications(&outbox, at)
     }
 
     /// Messages that were sent since the last time.
-    fn messages(&mut self, outbox: &[OutboxEntry], at: Timestamp) -> Vec<Line> {
+    fn notifications(&mut self, outbox: &[OutboxEntry], at: Timestamp) -> Vec<Line> {
         let sent = outbox.iter().filter(|entry| !entry.delivered_to.is_empty());
         let new: Vec<&OutboxEntry> = sent.filter(|entry| self.sent.insert(entry.id.clone())).collect();
-        new.into_iter().map(|entry| line(at, Voice::Message, &entry.severity, &entry.text)).collect()
+        new.into_iter().map(|entry| line(at, LineSource::Notification, &entry.severity, &entry.text)).collect()
     }
 
     /// What a node's kured logged since the last time.
@@ -188,13 +189,13 @@ impl Narrator {
         seen.read = log.len();
         let mut lines = Vec::new();
         for text in new.iter().map(|entry| message(entry)) {
-            if NOT_TOLD.iter().any(|start| text.starts_with(start)) || seen.last == text {
+            if IGNORED_LOG_PREFIXES.iter().any(|start| text.starts_with(start)) || seen.last == text {
                 continue;
             }
             // kured repeats every minute what maint's own lines say when it changes.
             let waits = text.starts_with("Reboot blocked") && text.contains(" waits: ");
             if !(waits && seen.was_blocked) {
-                lines.push(line(at, Voice::Kured, node, &text));
+                lines.push(line(at, LineSource::Kured, node, &text));
             }
             seen.was_blocked |= text.starts_with("Reboot blocked");
             seen.last = text;
@@ -207,8 +208,8 @@ impl Narrator {
     pub fn live(&self) -> String {
         let mut nodes: BTreeMap<&str, String> = BTreeMap::new();
         for run in self.runs.values() {
-            let (node, phase) = (run.now.spec.node_name.as_str(), run.now.phase());
-            let drain = run.now.status.as_ref().and_then(|status| status.drain.as_ref());
+            let (node, phase) = (run.latest.spec.node_name.as_str(), run.latest.phase());
+            let drain = run.latest.status.as_ref().and_then(|status| status.drain.as_ref());
             let left = drain.filter(|_| phase == Phase::Draining);
             let left =
                 left.map_or_else(String::new, |drain| format!(", {} of {} pods left", drain.left, drain.planned));
@@ -222,12 +223,12 @@ impl Narrator {
     }
 }
 
-fn line(at: Timestamp, voice: Voice, about: &str, text: &str) -> Line {
-    Line { at, voice, about: about.to_owned(), text: text.to_owned() }
+fn line(at: Timestamp, source: LineSource, label: &str, text: &str) -> Line {
+    Line { at, source, label: label.to_owned(), text: text.to_owned() }
 }
 
 /// A sentence without what follows its first bracket; of what a wish waits for the reason stays.
-fn sentence(text: &str) -> String {
+fn dedup_key(text: &str) -> String {
     let end = if text.starts_with("Pending") { "):" } else { " (" };
     text.split_once(end).map_or(text, |(start, _)| start).to_owned()
 }
@@ -251,48 +252,48 @@ mod tests {
         "2026-11-30T02:00:00Z".parse().expect("a time")
     }
 
-    fn told(narrator: &mut Narrator, resource: &str, object: Value) -> Vec<(Voice, String)> {
+    fn narrate(narrator: &mut Narrator, resource: &str, object: Value) -> Vec<(LineSource, String)> {
         let mut step = Step::act("maint-1", at());
         let key = ObjectKey::new("maint.dev", resource, "", "n1-1");
         step.changes =
             vec![Arc::new(Change { revision: 1, key, before: None, after: Some(Arc::new(object)), last: None })];
-        narrator.step(&step).into_iter().map(|line| (line.voice, line.text)).collect()
+        narrator.step(&step).into_iter().map(|line| (line.source, line.text)).collect()
     }
 
     fn run(phase: &str, delivered: &[&str]) -> Value {
         let spec = MaintenanceSpec { node_name: "n1".into(), ..MaintenanceSpec::default() };
         let mut record = Maintenance::new("n1-1", spec);
         let entry = TimelineEntry { at: at().into(), phase: phase.into(), message: "so it is".into() };
-        let letter = OutboxEntry {
+        let notification = OutboxEntry {
             id: "1".into(),
             severity: "critical".into(),
             text: "n1 is held".into(),
             delivered_to: delivered.iter().map(|name| (*name).to_owned()).collect(),
             ..OutboxEntry::default()
         };
-        let (timeline, outbox) = (vec![entry], vec![letter]);
+        let (timeline, outbox) = (vec![entry], vec![notification]);
         record.status =
             Some(MaintenanceStatus { phase: phase.into(), timeline, outbox, ..MaintenanceStatus::default() });
         serde_json::to_value(record).expect("JSON")
     }
 
     #[test]
-    fn a_record_a_message_and_a_reason_are_told_once() {
+    fn prints_status_notification_and_explanation_once() {
         let mut narrator = Narrator::default();
-        let first = told(&mut narrator, "maintenances", run("Held", &[]));
-        let why = WHY.iter().find(|(phase, _)| *phase == Phase::Held).expect("Held is explained").1;
-        assert_eq!(first, [(Voice::Maint, "Held: so it is".to_owned()), (Voice::Story, why.to_owned())]);
+        let first = narrate(&mut narrator, "maintenances", run("Held", &[]));
+        let why = PHASE_EXPLANATIONS.iter().find(|(phase, _)| *phase == Phase::Held).expect("Held is explained").1;
+        assert_eq!(first, [(LineSource::Maint, "Held: so it is".to_owned()), (LineSource::Narrator, why.to_owned())]);
         assert_eq!(
-            told(&mut narrator, "maintenances", run("Held", &["mail"])),
-            [(Voice::Message, "n1 is held".to_owned())],
+            narrate(&mut narrator, "maintenances", run("Held", &["mail"])),
+            [(LineSource::Notification, "n1 is held".to_owned())],
             "only what was sent is told"
         );
-        assert!(told(&mut narrator, "maintenances", run("Held", &["mail"])).is_empty());
+        assert!(narrate(&mut narrator, "maintenances", run("Held", &["mail"])).is_empty());
         assert_eq!(narrator.live(), "n1 Held");
     }
 
     #[test]
-    fn of_kureds_log_only_what_moves_the_night_is_told() {
+    fn skips_routine_and_repeated_kured_log_lines() {
         let entry = |text: &str| format!("time=\"2026-11-30T02:00:00Z\" level=info msg=\"{text}\"");
         let waits = "Reboot blocked: 1 active alerts: [maint: n1 waits: window OutsideWindow]";
         let log: Vec<String> =

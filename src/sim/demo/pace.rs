@@ -9,7 +9,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 use maint_engine::runtime::Clock as RealClock;
 
-use crate::clock::{Clock, sleep, wait_for_real};
+use crate::clock::{Clock, sleep, sleep_real_time};
 
 /// How long real time is waited for at a time.
 const TICK: Duration = Duration::from_millis(10);
@@ -21,11 +21,11 @@ const STEP: Duration = Duration::from_secs(1);
 #[derive(Debug, Clone, Copy, PartialEq)]
 pub enum Pace {
     /// Nothing: as fast as the machine can.
-    Unbound,
+    Unlimited,
     /// So many virtual seconds a real one.
     Speed(f64),
     /// The machine's clock: what is behind it is caught up with at once.
-    Machine,
+    SystemClock,
 }
 
 /// Keeps virtual time to its pace.
@@ -70,7 +70,7 @@ impl Pacer {
             match ahead {
                 None => sleep(STEP).await,
                 Some(ahead) if ahead.is_positive() => sleep(ahead.unsigned_abs().min(STEP)).await,
-                Some(_) => wait_for_real(TICK).await,
+                Some(_) => sleep_real_time(TICK).await,
             }
         }
     }
@@ -79,8 +79,8 @@ impl Pacer {
 /// How far virtual time may go when real time is at `real`; none is as far as it likes.
 fn allowed(pace: Pace, (since, real_since): (Timestamp, Timestamp), real: Timestamp) -> Option<Timestamp> {
     match pace {
-        Pace::Unbound => None,
-        Pace::Machine => Some(real),
+        Pace::Unlimited => None,
+        Pace::SystemClock => Some(real),
         Pace::Speed(speed) => {
             let passed = real.duration_since(real_since).as_secs_f64() * speed;
             let passed = SignedDuration::try_from_secs_f64(passed).unwrap_or(SignedDuration::ZERO);
@@ -98,31 +98,31 @@ mod tests {
     }
 
     #[test]
-    fn virtual_time_goes_as_far_as_the_pace_allows() {
+    fn virtual_time_is_limited_by_real_time() {
         let since = (at("2026-11-30T02:00:00Z"), at("2026-12-24T18:00:00Z"));
         let rows = [
             ("a minute a second", Pace::Speed(60.0), "2026-12-24T18:00:01.5Z", Some("2026-11-30T02:01:30Z")),
             ("half as fast as life", Pace::Speed(0.5), "2026-12-24T18:00:10Z", Some("2026-11-30T02:00:05Z")),
             ("not at once", Pace::Speed(60.0), "2026-12-24T18:00:00Z", Some("2026-11-30T02:00:00Z")),
             ("a clock that was set back", Pace::Speed(1.0), "2026-12-24T17:59:59Z", Some("2026-11-30T01:59:59Z")),
-            ("the machine's clock", Pace::Machine, "2026-12-24T18:00:07Z", Some("2026-12-24T18:00:07Z")),
-            ("unbound", Pace::Unbound, "2026-12-24T18:00:07Z", None),
+            ("the machine's clock", Pace::SystemClock, "2026-12-24T18:00:07Z", Some("2026-12-24T18:00:07Z")),
+            ("unbound", Pace::Unlimited, "2026-12-24T18:00:07Z", None),
         ];
-        for (row, pace, real, wanted) in rows {
-            assert_eq!(allowed(pace, since, at(real)), wanted.map(at), "{row}");
+        for (row, pace, real, expected) in rows {
+            assert_eq!(allowed(pace, since, at(real)), expected.map(at), "{row}");
         }
     }
 
     #[test]
-    fn a_pace_that_changes_is_kept_at_once() {
+    fn speed_change_applies_immediately() {
         let ahead = crate::demo::runtime().expect("a runtime").block_on(async {
             let clock = Clock::starting_at(RealClock::real().now() - SignedDuration::from_mins(10));
             // Ten hours in the first tick: much more than it has time for.
             let pacer = Pacer::new(clock, Pace::Speed(36_000.0));
             let script = async {
-                wait_for_real(Duration::from_secs(1)).await;
+                sleep_real_time(Duration::from_secs(1)).await;
                 sleep(Duration::from_secs(60)).await;
-                pacer.set(Pace::Machine);
+                pacer.set(Pace::SystemClock);
                 while pacer.is_behind() {
                     sleep(Duration::from_millis(500)).await;
                 }
@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn a_minute_a_second_is_waited_for() {
+    fn waits_for_real_time() {
         let runtime = crate::demo::runtime().expect("a runtime");
         let (virtual_seconds, real_seconds) = runtime.block_on(async {
             let clock = Clock::starting_at(at("2026-11-30T02:00:00Z"));

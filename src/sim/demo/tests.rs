@@ -4,9 +4,9 @@ use super::*;
 
 /// Hears everything.
 #[derive(Default)]
-struct Ear(Vec<Line>);
+struct Collector(Vec<Line>);
 
-impl Audience for Ear {
+impl DemoOutput for Collector {
     fn line(&mut self, line: &Line) -> io::Result<()> {
         self.0.push(line.clone());
         Ok(())
@@ -16,50 +16,52 @@ impl Audience for Ear {
         Ok(())
     }
 
-    async fn over(&mut self, _: &Outcome) -> io::Result<()> {
+    async fn finished(&mut self, _: &Outcome) -> io::Result<()> {
         Ok(())
     }
 }
 
-fn begin() -> Timestamp {
+fn start_time() -> Timestamp {
     "2026-11-30T02:00:00Z".parse().expect("a time")
 }
 
-fn played(story: &Story, begin: Timestamp, pace: Pace) -> (Outcome, Vec<Line>) {
+fn run_demo(scenario: &DemoScenario, begin: Timestamp, pace: Pace) -> (Outcome, Vec<Line>) {
     runtime().expect("a runtime").block_on(async {
-        let mut ear = Ear::default();
-        let outcome = Demo::new(story, begin, pace, None).play(&mut ear).await.expect("somebody hears it");
-        (outcome, ear.0)
+        let mut collector = Collector::default();
+        let outcome = Demo::new(scenario, begin, pace, None).run(&mut collector).await.expect("somebody hears it");
+        (outcome, collector.0)
     })
 }
 
 fn text(lines: &[Line]) -> String {
-    let shown = |line: &Line| format!("{} {:?} {} {}", line.at.strftime("%H:%M:%S"), line.voice, line.about, line.text);
+    let shown =
+        |line: &Line| format!("{} {:?} {} {}", line.at.strftime("%H:%M:%S"), line.source, line.label, line.text);
     lines.iter().map(shown).collect::<Vec<_>>().join("\n")
 }
 
 #[test]
-fn every_story_ends_as_it_must_and_tells_what_it_must() {
-    let play = |half: usize| {
+fn every_scenario_has_the_expected_result_and_output() {
+    let run_half = |half: usize| {
         let mut bad = Vec::new();
-        for story in STORIES.iter().rev().skip(half).step_by(crate::sample::or_full(STORIES.len(), 2)) {
-            let (outcome, lines) = played(story, begin(), Pace::Unbound);
-            let lasted = outcome.at.duration_since(begin());
-            println!("{}: {} virtual seconds, {} lines", story.name, lasted.as_secs(), lines.len());
-            if !outcome.differences.is_empty() || lasted > story.lasts() {
-                let (found, violations) = (&outcome.differences, &outcome.night.violations);
+        for scenario in DEMO_SCENARIOS.iter().rev().skip(half).step_by(crate::sample::or_full(DEMO_SCENARIOS.len(), 2))
+        {
+            let (outcome, lines) = run_demo(scenario, start_time(), Pace::Unlimited);
+            let lasted = outcome.at.duration_since(start_time());
+            println!("{}: {} virtual seconds, {} lines", scenario.name, lasted.as_secs(), lines.len());
+            if !outcome.differences.is_empty() || lasted > scenario.max_duration() {
+                let (found, violations) = (&outcome.differences, &outcome.simulation.violations);
                 bad.push(format!(
                     "{} {lasted:?}: {found:#?}\n{violations:#?}\n{}\n{}",
-                    story.name,
+                    scenario.name,
                     text(&lines),
-                    outcome.night.story()
+                    outcome.simulation.details()
                 ));
             }
         }
         bad
     };
     let bad: Vec<String> = std::thread::scope(|scope| {
-        let halves = [0, 1].map(|half| scope.spawn(move || play(half)));
+        let halves = [0, 1].map(|half| scope.spawn(move || run_half(half)));
         halves.into_iter().flat_map(|half| half.join().expect("no panic")).collect()
     });
     assert!(bad.is_empty(), "{}", bad.join("\n\n"));
@@ -67,12 +69,12 @@ fn every_story_ends_as_it_must_and_tells_what_it_must() {
 
 /// Prints one for people: `MAINT_DEMO=night cargo test -p maint-sim one_story -- --nocapture`.
 #[test]
-fn one_story_is_the_same_at_every_speed() {
+fn scenario_is_the_same_at_every_speed() {
     let name = std::env::var("MAINT_DEMO").unwrap_or_else(|_| "rebuild-all-night".to_owned());
-    let story = Story::named(&name).expect("a story");
-    let (outcome, lines) = played(story, begin(), Pace::Unbound);
+    let scenario = DemoScenario::named(&name).expect("a story");
+    let (outcome, lines) = run_demo(scenario, start_time(), Pace::Unlimited);
     println!("{}", text(&lines));
-    let (paced, heard) = played(story, begin(), Pace::Speed(1500.0));
-    assert_eq!(text(&heard), text(&lines));
-    assert_eq!(paced.night.hash, outcome.night.hash);
+    let (paced, paced_lines) = run_demo(scenario, start_time(), Pace::Speed(1500.0));
+    assert_eq!(text(&paced_lines), text(&lines));
+    assert_eq!(paced.simulation.hash, outcome.simulation.hash);
 }

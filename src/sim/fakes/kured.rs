@@ -8,13 +8,13 @@
 //! and its log lines were measured on 1.23.0. Not played: notifications, `--skip-wait-for-delete-timeout`, the deletion
 //! of pods on servers without evictions.
 
-pub mod answer;
 pub mod calls;
 mod drain;
 pub mod lock;
 mod locking;
 pub mod log;
 pub mod objects;
+pub mod response;
 pub mod settings;
 mod startup;
 #[cfg(test)]
@@ -26,11 +26,11 @@ pub mod window;
 use jiff::Timestamp;
 use serde_json::Value;
 
-use answer::Answer;
 use calls::{Call, Failure, Reply};
 use drain::Drain;
 use locking::LockStep;
 use log::Level;
+use response::QueryResponse;
 use settings::Settings;
 use ticker::{Fraction, Group, Limiter, Ticker};
 
@@ -44,7 +44,7 @@ pub enum Event {
     /// The API server answered, or the connection failed.
     Api(u64, Reply),
     /// The question was answered. [`Answer::Hang`] is never reported.
-    Asked(u64, Answer),
+    Queried(u64, QueryResponse),
     /// Whether the sentinel says that a reboot is required.
     Sentinel(u64, bool),
     /// The reboot command ended: well, or with this error.
@@ -64,7 +64,7 @@ pub enum Effect {
         call: Call,
     },
     /// The question to `--prometheus-url`.
-    Ask(u64),
+    Query(u64),
     /// A look at the sentinel.
     Sentinel(u64),
     /// A sleep.
@@ -96,7 +96,7 @@ impl Fractions {
 
 /// Where a process is: what it waits for.
 #[derive(Debug, Clone, PartialEq)]
-enum At {
+enum State {
     /// Not begun.
     Off,
     /// A tick of the start-up phase.
@@ -122,7 +122,7 @@ enum At {
     /// That write.
     AnnotatePatch,
     /// The answer to the question.
-    Question,
+    Query,
     /// The pods of the n-th selector.
     Selector(usize),
     /// A step of a lock operation.
@@ -179,9 +179,9 @@ pub struct Kured {
     fractions: Fractions,
     now: Timestamp,
     effects: Vec<Effect>,
-    at: At,
+    state: State,
     awaited: u64,
-    numbers: u64,
+    last_id: u64,
     limiters: [Limiter; 3],
     ticker: Ticker,
     /// What goes into the lock: whether the node was cordoned before.
@@ -203,9 +203,9 @@ impl Kured {
             fractions,
             now: Timestamp::UNIX_EPOCH,
             effects: Vec::new(),
-            at: At::Off,
+            state: State::Off,
             awaited: 0,
-            numbers: 0,
+            last_id: 0,
             limiters: Default::default(),
             ticker,
             unschedulable: false,
@@ -218,14 +218,14 @@ impl Kured {
     #[must_use]
     pub fn step(&mut self, now: Timestamp, event: Event) -> Vec<Effect> {
         self.now = now;
-        match (event, self.at.clone()) {
-            (Event::Start, At::Off) => self.begin(),
-            (event, At::Drain(drain)) => self.on_drain(*drain, event),
-            (Event::Woken(id), at) if id == self.awaited => self.on_woken(at),
-            (Event::Api(id, reply), at) if id == self.awaited => self.on_reply(at, reply.result()),
-            (Event::Asked(id, answer), At::Question) if id == self.awaited => self.on_answer(&answer),
-            (Event::Sentinel(id, required), at) if id == self.awaited => self.on_sentinel(&at, required),
-            (Event::Rebooted(id, result), At::Reboot) if id == self.awaited => self.on_rebooted(result),
+        match (event, self.state.clone()) {
+            (Event::Start, State::Off) => self.start(),
+            (event, State::Drain(drain)) => self.on_drain(*drain, event),
+            (Event::Woken(id), state) if id == self.awaited => self.on_woken(state),
+            (Event::Api(id, reply), state) if id == self.awaited => self.on_reply(state, reply.result()),
+            (Event::Queried(id, response), State::Query) if id == self.awaited => self.on_answer(&response),
+            (Event::Sentinel(id, required), state) if id == self.awaited => self.on_sentinel(&state, required),
+            (Event::Rebooted(id, result), State::Reboot) if id == self.awaited => self.on_rebooted(result),
             _ => {}
         }
         std::mem::take(&mut self.effects)
@@ -234,59 +234,59 @@ impl Kured {
     /// Whether it has exited.
     #[must_use]
     pub fn has_ended(&self) -> bool {
-        self.at == At::Ended
+        self.state == State::Ended
     }
 
     /// Whether its reboot command has succeeded and it waits for its end.
     #[must_use]
     pub fn is_rebooting(&self) -> bool {
-        self.at == At::Rebooting
+        self.state == State::Rebooting
     }
 
-    fn on_woken(&mut self, at: At) {
-        match at {
-            At::StartTick => self.startup_tick(),
-            At::Tick => self.tick(),
-            At::Lock(step) => self.lock_woken(step),
-            At::DrainDelay => self.begin_drain(),
-            At::RebootDelay => self.reboot(),
-            At::Rebooting => self.wait_for_reboot(),
+    fn on_woken(&mut self, state: State) {
+        match state {
+            State::StartTick => self.startup_tick(),
+            State::Tick => self.tick(),
+            State::Lock(step) => self.lock_woken(step),
+            State::DrainDelay => self.begin_drain(),
+            State::RebootDelay => self.reboot(),
+            State::Rebooting => self.wait_for_reboot(),
             _ => {}
         }
     }
 
-    fn on_reply(&mut self, at: At, result: Result<Value, Failure>) {
-        match at {
-            At::StartNode => self.startup_node(result),
-            At::StartAnnotation => self.startup_annotation(&result),
-            At::TaintNew => self.taint_helper(result),
-            At::TickNode => self.tick_node(result),
-            At::AnnotateNode => self.annotate_node(result),
-            At::AnnotatePatch => self.annotated(&result),
-            At::Selector(index) => self.on_pods(index, result),
-            At::Lock(step) => self.lock_reply(step, result),
-            At::TaintNode(wanted, then) => self.taint_node(wanted, then, result),
-            At::TaintPatch(wanted, then) => self.taint_patched(wanted, then, &result),
-            At::PreLabels => self.pre_labelled(&result),
-            At::Cordon => self.cordoned(result),
-            At::Uncordon(then) => self.uncordoned(then, &result),
-            At::PostLabels(then) => self.post_labelled(then, &result),
+    fn on_reply(&mut self, state: State, result: Result<Value, Failure>) {
+        match state {
+            State::StartNode => self.startup_node(result),
+            State::StartAnnotation => self.startup_annotation(&result),
+            State::TaintNew => self.taint_helper(result),
+            State::TickNode => self.tick_node(result),
+            State::AnnotateNode => self.annotate_node(result),
+            State::AnnotatePatch => self.annotated(&result),
+            State::Selector(index) => self.on_pods(index, result),
+            State::Lock(step) => self.lock_reply(step, result),
+            State::TaintNode(wanted, then) => self.taint_node(wanted, then, result),
+            State::TaintPatch(wanted, then) => self.taint_patched(wanted, then, &result),
+            State::PreLabels => self.pre_labelled(&result),
+            State::Cordon => self.cordoned(result),
+            State::Uncordon(then) => self.uncordoned(then, &result),
+            State::PostLabels(then) => self.post_labelled(then, &result),
             _ => {}
         }
     }
 
-    fn on_sentinel(&mut self, at: &At, required: bool) {
-        match at {
-            At::StartSentinel => self.startup_sentinel(required),
-            At::TaintSentinel => self.first_sentinel(required),
-            At::TickSentinel => self.tick_sentinel(required),
+    fn on_sentinel(&mut self, state: &State, required: bool) {
+        match state {
+            State::StartSentinel => self.startup_sentinel(required),
+            State::TaintSentinel => self.first_sentinel(required),
+            State::TickSentinel => self.tick_sentinel(required),
             _ => {}
         }
     }
 
-    fn number(&mut self) -> u64 {
-        self.numbers += 1;
-        self.numbers
+    fn next_id(&mut self) -> u64 {
+        self.last_id += 1;
+        self.last_id
     }
 
     fn log(&mut self, level: Level, text: impl Into<String>) {
@@ -301,12 +301,12 @@ impl Kured {
     fn fatal(&mut self, text: impl Into<String>) {
         self.log(Level::Fatal, text);
         self.effects.push(Effect::Exit(1));
-        self.at = At::Ended;
+        self.state = State::Ended;
     }
 
     /// Sends a request and gives its number.
     fn send(&mut self, call: Call) -> u64 {
-        let id = self.number();
+        let id = self.next_id();
         let limiter = match call.group {
             Group::Core => Some(0),
             Group::Apps => Some(1),
@@ -319,20 +319,20 @@ impl Kured {
         id
     }
 
-    fn call(&mut self, at: At, call: Call) {
+    fn call(&mut self, state: State, call: Call) {
         self.awaited = self.send(call);
-        self.at = at;
+        self.state = state;
     }
 
-    fn sleep(&mut self, at: At, until: Timestamp) {
-        self.awaited = self.number();
-        self.at = at;
+    fn sleep(&mut self, state: State, until: Timestamp) {
+        self.awaited = self.next_id();
+        self.state = state;
         self.effects.push(Effect::Sleep(self.awaited, until));
     }
 
-    fn look(&mut self, at: At) {
-        self.awaited = self.number();
-        self.at = at;
+    fn check_sentinel(&mut self, state: State) {
+        self.awaited = self.next_id();
+        self.state = state;
         self.effects.push(Effect::Sentinel(self.awaited));
     }
 

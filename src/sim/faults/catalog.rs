@@ -220,7 +220,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_kind_has_a_name_of_its_own_and_a_family() {
+    fn every_kind_has_a_unique_name_and_a_family() {
         let mut names: Vec<&str> = FaultKind::ALL.iter().map(|kind| kind.name()).collect();
         names.sort_unstable();
         names.dedup();

@@ -9,14 +9,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use jiff::{SignedDuration, Timestamp};
 use serde_json::Value;
 
-use super::views::{self, acted_on, begins, changes, is_cordoned, offers};
+use super::views::{self, acted_on, changes, is_cordoned, offers, starts_run};
 use super::{History, Objects, Rules, Violation};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{Change, object};
 use crate::cluster::ACTION_NAMESPACE;
 
 /// The longest time between a fact and what is done on it: a source's greatest age, a look, and a write that hangs.
-const SEEN: SignedDuration = SignedDuration::from_secs(45);
+const MAX_LATENCY: SignedDuration = SignedDuration::from_secs(45);
 
 /// A moment of a run: its node, its record then, and the step.
 struct Moment<'a> {
@@ -27,17 +27,17 @@ struct Moment<'a> {
 }
 
 /// What is against a moment: the gate that asks it, and why.
-pub(super) type Against = fn(&Rules, &Objects, &Value, &str) -> Vec<(&'static str, String)>;
+pub(super) type FindBlockers = fn(&Rules, &Objects, &Value, &str) -> Vec<(&'static str, String)>;
 
 /// Whether runs are looked at when they begin too, or when they are handed over only.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(super) enum Looked {
-    AtHandover,
-    AtStartToo,
+pub(super) enum CheckAt {
+    Handover,
+    StartAndHandover,
 }
 
 /// The moments at which runs begin, offer their act, or act.
-fn moments<'a>(rules: &Rules, history: &'a History, looked: Looked) -> Vec<Moment<'a>> {
+fn moments<'a>(rules: &Rules, history: &'a History, looked: CheckAt) -> Vec<Moment<'a>> {
     let mut records: BTreeMap<&str, &Value> = BTreeMap::new();
     let mut found = Vec::new();
     for step in &history.steps {
@@ -46,16 +46,16 @@ fn moments<'a>(rules: &Rules, history: &'a History, looked: Looked) -> Vec<Momen
             let node = object::text(record, "/spec/nodeName");
             // Where it matters when a run begins, it does not at each renewal of its grant.
             let renews =
-                looked == Looked::AtStartToo && change.before.as_ref().is_some_and(|one| views::is_offered(one));
-            let meant = (offers(change) && !renews) || (looked == Looked::AtStartToo && begins(change));
-            if meant && rules.is_ours(step) {
+                looked == CheckAt::StartAndHandover && change.before.as_ref().is_some_and(|one| views::is_offered(one));
+            let applies = (offers(change) && !renews) || (looked == CheckAt::StartAndHandover && starts_run(change));
+            if applies && rules.is_by_maint(step) {
                 found.push(Moment { node: node.to_owned(), record, at: step.at, step: step.number });
             }
             if views::in_flight(record) {
                 records.insert(node, record);
             }
         }
-        for node in changes(step, "", "pods").filter_map(acted_on).filter(|_| rules.is_ours(step)) {
+        for node in changes(step, "", "pods").filter_map(acted_on).filter(|_| rules.is_by_maint(step)) {
             if let Some(record) = records.get(node) {
                 found.push(Moment { node: node.to_owned(), record, at: step.at, step: step.number });
             }
@@ -65,43 +65,43 @@ fn moments<'a>(rules: &Rules, history: &'a History, looked: Looked) -> Vec<Momen
 }
 
 /// What was against a moment for so long that it must have been seen; what a person waived is not, unless it is meant.
-pub(super) fn overlooked(
+pub(super) fn missed_blockers(
     rules: &Rules,
     history: &History,
-    looked: Looked,
-    (invariant, waivable): (&'static str, bool),
-    against: Against,
+    looked: CheckAt,
+    (invariant, overridable): (&'static str, bool),
+    find_blockers: FindBlockers,
 ) -> Vec<Violation> {
-    let seen = rules.notice.max(SEEN);
+    let latency = rules.notice.max(MAX_LATENCY);
     let all = moments(rules, history, looked);
     // For each moment what has been against it at every look since its time began; none before the first look.
-    let mut standing: Vec<Option<BTreeMap<&'static str, String>>> = all.iter().map(|_| None).collect();
+    let mut persistent: Vec<Option<BTreeMap<&'static str, String>>> = all.iter().map(|_| None).collect();
     if all.is_empty() {
         return Vec::new();
     }
     // Whether something that counts changed since the last step that was looked at.
-    let mut news = true;
+    let mut changed = true;
     history.replay(|objects, step| {
-        let looked = std::mem::replace(&mut news, step.changes.iter().any(|change| counts(change)));
-        for (moment, standing) in all.iter().zip(&mut standing) {
-            let begins = moment.at - seen;
-            if step.number > moment.step || step.at < begins || (standing.is_some() && !looked) {
+        let looked = std::mem::replace(&mut changed, step.changes.iter().any(|change| is_relevant(change)));
+        for (moment, persistent) in all.iter().zip(&mut persistent) {
+            let begins = moment.at - latency;
+            if step.number > moment.step || step.at < begins || (persistent.is_some() && !looked) {
                 continue;
             }
-            if standing.as_ref().is_some_and(BTreeMap::is_empty) {
+            if persistent.as_ref().is_some_and(BTreeMap::is_empty) {
                 continue;
             }
-            let now: BTreeMap<_, _> = against(rules, objects, moment.record, &moment.node).into_iter().collect();
-            *standing = Some(match standing.take() {
+            let now: BTreeMap<_, _> = find_blockers(rules, objects, moment.record, &moment.node).into_iter().collect();
+            *persistent = Some(match persistent.take() {
                 None => now,
                 Some(before) => now.into_iter().filter(|(gate, _)| before.contains_key(gate)).collect(),
             });
         }
     });
     let mut found = Vec::new();
-    for (moment, standing) in all.iter().zip(standing) {
-        for (gate, why) in standing.unwrap_or_default() {
-            if !(waivable && views::waives(moment.record, gate)) {
+    for (moment, persistent) in all.iter().zip(persistent) {
+        for (gate, why) in persistent.unwrap_or_default() {
+            if !(overridable && views::overrides_gate(moment.record, gate)) {
                 let what = format!("node {}: gate {gate} cannot have agreed, since {why}", moment.node);
                 found.push(Violation { invariant, step: moment.step, what });
             }
@@ -111,7 +111,7 @@ pub(super) fn overlooked(
 }
 
 /// Whether a change can change what is against a moment: Leases and Events, which are most of all changes, cannot.
-fn counts(change: &Change) -> bool {
+fn is_relevant(change: &Change) -> bool {
     const COUNT: [&str; 8] =
         ["nodes", "pods", "configmaps", "endpointslices", "daemonsets", "maintenances", "engines", "replicas"];
     COUNT.contains(&change.key.resource.resource.as_str())
@@ -123,25 +123,31 @@ fn others<'a>(rules: &'a Rules, objects: &'a Objects, node: &'a str) -> impl Ite
 }
 
 /// `gates-pass-at-handover`: a node is handed over only while what each of its gates asks is so.
-pub fn only_on_fresh_facts(rules: &Rules, history: &History) -> Vec<Violation> {
-    overlooked(rules, history, Looked::AtHandover, ("gates-pass-at-handover", true), |rules, objects, record, node| {
-        let mut found = control(rules, objects, record, node);
-        found.extend(target(objects, record, node).map(|why| ("target", why)));
-        found.extend(exclusive(rules, objects, record, node));
-        found.extend(dns(objects, node).map(|why| ("coredns-replicas", why)));
-        found.extend(left(objects, record, node).map(|why| ("disruption-budgets", why)));
-        found
-    })
+pub fn gates_pass_at_handover(rules: &Rules, history: &History) -> Vec<Violation> {
+    missed_blockers(
+        rules,
+        history,
+        CheckAt::Handover,
+        ("gates-pass-at-handover", true),
+        |rules, objects, record, node| {
+            let mut found = control(rules, objects, record, node);
+            found.extend(target(objects, record, node).map(|why| ("target", why)));
+            found.extend(exclusive(rules, objects, record, node));
+            found.extend(dns(objects, node).map(|why| ("coredns-replicas", why)));
+            found.extend(remaining_pod(objects, record, node).map(|why| ("disruption-budgets", why)));
+            found
+        },
+    )
 }
 
 /// `etcd-quorum`: a member of etcd begins, and goes, only while the other voters are a quorum.
-pub fn quorum_stays(rules: &Rules, history: &History) -> Vec<Violation> {
-    overlooked(rules, history, Looked::AtStartToo, ("etcd-quorum", false), quorum)
+pub fn etcd_quorum(rules: &Rules, history: &History) -> Vec<Violation> {
+    missed_blockers(rules, history, CheckAt::StartAndHandover, ("etcd-quorum", false), quorum)
 }
 
 /// `last-replica-stays`: no node begins or goes that has the only healthy copy of a volume.
-pub fn a_copy_stays(rules: &Rules, history: &History) -> Vec<Violation> {
-    overlooked(rules, history, Looked::AtStartToo, ("last-replica-stays", true), copies)
+pub fn last_replica_stays(rules: &Rules, history: &History) -> Vec<Violation> {
+    missed_blockers(rules, history, CheckAt::StartAndHandover, ("last-replica-stays", true), volume_replicas)
 }
 
 /// Nobody said halt or hold.
@@ -167,25 +173,25 @@ fn target(objects: &Objects, record: &Value, name: &str) -> Option<String> {
 
 /// Fewer others away than may be, and no foreign lock of kured.
 pub(super) fn exclusive(rules: &Rules, objects: &Objects, record: &Value, node: &str) -> Vec<(&'static str, String)> {
-    let mut away: BTreeSet<&str> = others(rules, objects, node)
+    let mut unavailable: BTreeSet<&str> = others(rules, objects, node)
         .filter(|(_, other)| is_cordoned(other) || !object::is_true(other, "Ready"))
         .map(|(name, _)| name)
         .collect();
-    let flying = views::records(objects).filter(|one| views::in_flight(one) && object::uid(one) != object::uid(record));
-    away.extend(flying.map(|one| object::text(one, "/spec/nodeName")).filter(|name| *name != node));
+    let active = views::records(objects).filter(|one| views::in_flight(one) && object::uid(one) != object::uid(record));
+    unavailable.extend(active.map(|one| object::text(one, "/spec/nodeName")).filter(|name| *name != node));
     let mut found = Vec::new();
-    if away.len() >= rules.max_unavailable {
-        found.push(("exclusive", format!("{away:?} are away")));
+    if unavailable.len() >= rules.max_unavailable {
+        found.push(("exclusive", format!("{unavailable:?} are away")));
     }
     let locks = views::all(objects, "apps", "daemonsets").flat_map(|(_, set)| views::locks(set));
     let foreign = locks
         .map(|lock| object::text(&lock, "/nodeID").to_owned())
-        .find(|holder| holder != node && views::node(objects, holder).is_some() && !flies(objects, holder));
+        .find(|holder| holder != node && views::node(objects, holder).is_some() && !has_run_in_flight(objects, holder));
     found.extend(foreign.map(|holder| ("exclusive", format!("{holder} holds kured's lock"))));
     found
 }
 
-fn flies(objects: &Objects, node: &str) -> bool {
+fn has_run_in_flight(objects: &Objects, node: &str) -> bool {
     views::record_of(objects, node).is_some()
 }
 
@@ -206,7 +212,7 @@ fn dns(objects: &Objects, node: &str) -> Option<String> {
 }
 
 /// Nothing that has to move is left on the node.
-fn left(objects: &Objects, record: &Value, node: &str) -> Option<String> {
+fn remaining_pod(objects: &Objects, record: &Value, node: &str) -> Option<String> {
     if object::text(record, "/status/strategy") != "drain" {
         return None;
     }
@@ -243,15 +249,15 @@ pub(super) fn quorum(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec
 }
 
 /// Each attached volume keeps a healthy copy on another node.
-fn copies(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec<(&'static str, String)> {
+fn volume_replicas(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec<(&'static str, String)> {
     let mut found = Vec::new();
     let replicas: BTreeMap<&str, &str> = views::all(objects, "longhorn.io", "replicas")
         .map(|(key, replica)| (key.name.as_str(), object::text(replica, "/spec/nodeID")))
         .collect();
     for (_, engine) in views::all(objects, "longhorn.io", "engines") {
         let modes = engine.at("/status/replicaModeMap").and_then(Value::as_object);
-        let whole = modes.into_iter().flatten().filter(|(_, mode)| mode.as_str() == Some("RW"));
-        let on: BTreeSet<&str> = whole.filter_map(|(name, _)| replicas.get(name.as_str()).copied()).collect();
+        let healthy = modes.into_iter().flatten().filter(|(_, mode)| mode.as_str() == Some("RW"));
+        let on: BTreeSet<&str> = healthy.filter_map(|(name, _)| replicas.get(name.as_str()).copied()).collect();
         if on.len() == 1 && on.contains(node) {
             let volume = object::text(engine, "/spec/volumeName");
             found.push(("longhorn-volumes", format!("it has the only healthy copy of volume {volume}")));
@@ -262,23 +268,23 @@ fn copies(_: &Rules, objects: &Objects, _: &Value, node: &str) -> Vec<(&'static 
 
 #[cfg(test)]
 pub(super) mod tests {
-    use super::super::testing::{Night, Row};
+    use super::super::testing::{HistoryBuilder, Row};
     use crate::apiserver::{ObjectKey, object};
     use crate::cluster::fixture;
     use serde_json::json;
 
     /// A run of n1 that is handed over after a while, on a node without pods; `trouble` comes up while it drains.
-    fn run(night: &mut Night, trouble: fn(&mut Night), wait: i64) {
-        night.start("n1");
-        night.change_pod("maint-1", "web-n1", |pod| pod["status"]["phase"] = json!("Succeeded"));
-        trouble(night);
-        night.wait(wait);
-        night.intend("n1");
-        night.act("n1", "boot-n1");
+    fn run(history: &mut HistoryBuilder, fault: fn(&mut HistoryBuilder), wait: i64) {
+        history.start("n1");
+        history.change_pod("maint-1", "web-n1", |pod| pod["status"]["phase"] = json!("Succeeded"));
+        fault(history);
+        history.wait(wait);
+        history.intend("n1");
+        history.act("n1", "boot-n1");
     }
 
-    fn dns(night: &mut Night, node: &str, ready: bool) {
-        night.seed(
+    fn dns(history: &mut HistoryBuilder, node: &str, ready: bool) {
+        history.seed(
             "world",
             vec![
                 json!({"apiVersion": "discovery.k8s.io/v1", "kind": "EndpointSlice", "metadata": {"name": "kube-dns-x",
@@ -289,68 +295,76 @@ pub(super) mod tests {
     }
 
     pub(crate) const GATES_PASS_AT_HANDOVER: &[Row] = &[
-        ("all agree", false, |night| run(night, |_| {}, 60)),
-        ("offered and all agree", false, |night| {
-            night.start("n1");
-            night.delete("web-n1");
-            night.wait(60);
-            night.grant("n1");
+        ("all agree", false, |history| run(history, |_| {}, 60)),
+        ("offered and all agree", false, |history| {
+            history.start("n1");
+            history.delete("web-n1");
+            history.wait(60);
+            history.grant("n1");
         }),
-        ("another node went a moment ago", false, |night| run(night, |night| night.not_ready("n2"), 5)),
-        ("another node is NotReady", true, |night| run(night, |night| night.not_ready("n2"), 60)),
-        ("another node is cordoned", true, |night| {
-            run(night, |night| night.edit("person", "n2", |node| node["spec"]["unschedulable"] = json!(true)), 60);
-        }),
-        ("another node was cordoned for a moment", false, |night| {
+        ("another node went a moment ago", false, |history| run(history, |history| history.not_ready("n2"), 5)),
+        ("another node is NotReady", true, |history| run(history, |history| history.not_ready("n2"), 60)),
+        ("another node is cordoned", true, |history| {
             run(
-                night,
-                |night| {
-                    night.edit("person", "n2", |node| node["spec"]["unschedulable"] = json!(true));
-                    night.wait(5);
-                    night.edit("person", "n2", |node| node["spec"]["unschedulable"] = json!(false));
+                history,
+                |history| history.edit("person", "n2", |node| node["spec"]["unschedulable"] = json!(true)),
+                60,
+            );
+        }),
+        ("another node was cordoned for a moment", false, |history| {
+            run(
+                history,
+                |history| {
+                    history.edit("person", "n2", |node| node["spec"]["unschedulable"] = json!(true));
+                    history.wait(5);
+                    history.edit("person", "n2", |node| node["spec"]["unschedulable"] = json!(false));
                 },
                 60,
             );
         }),
-        ("another node holds kured's lock", true, |night| {
-            run(night, |night| night.lock("kured-n3", Some(&Night::lock_of("n3"))), 60);
+        ("another node holds kured's lock", true, |history| {
+            run(history, |history| history.lock("kured-n3", Some(&HistoryBuilder::lock_of("n3"))), 60);
         }),
-        ("halted", true, |night| run(night, Night::halt, 60)),
-        ("on hold", true, |night| {
-            run(night, |night| night.edit("person", "n1", |node| object::annotate(node, "maint.dev/hold", "{}")), 60);
+        ("halted", true, |history| run(history, HistoryBuilder::halt, 60)),
+        ("on hold", true, |history| {
+            run(
+                history,
+                |history| history.edit("person", "n1", |node| object::annotate(node, "maint.dev/hold", "{}")),
+                60,
+            );
         }),
-        ("somebody uncordoned it", true, |night| run(night, |night| night.uncordon_by("person", "n1"), 60)),
-        ("nobody answers DNS elsewhere", true, |night| run(night, |night| dns(night, "n1", true), 60)),
-        ("somebody answers DNS elsewhere", false, |night| run(night, |night| dns(night, "n2", true), 60)),
-        ("who answers DNS is terminating", true, |night| run(night, |night| dns(night, "n2", false), 60)),
-        ("a pod is left", true, |night| {
-            night.start("n1");
-            night.wait(60);
-            night.intend("n1");
-            night.act("n1", "boot-n1");
+        ("somebody uncordoned it", true, |history| run(history, |history| history.uncordon_by("person", "n1"), 60)),
+        ("nobody answers DNS elsewhere", true, |history| run(history, |history| dns(history, "n1", true), 60)),
+        ("somebody answers DNS elsewhere", false, |history| run(history, |history| dns(history, "n2", true), 60)),
+        ("who answers DNS is terminating", true, |history| run(history, |history| dns(history, "n2", false), 60)),
+        ("a pod is left", true, |history| {
+            history.start("n1");
+            history.wait(60);
+            history.intend("n1");
+            history.act("n1", "boot-n1");
         }),
-        ("a pod is left, and pods stay", false, |night| {
-            night.start("n1");
-            night.record("n1", |status| status["strategy"] = json!("cordon-only"));
-            night.wait(60);
-            night.intend("n1");
-            night.act("n1", "boot-n1");
+        ("a pod is left, and pods stay", false, |history| {
+            history.start("n1");
+            history.record("n1", |status| status["strategy"] = json!("cordon-only"));
+            history.wait(60);
+            history.intend("n1");
+            history.act("n1", "boot-n1");
         }),
-        ("offered while another is NotReady", true, |night| {
-            night.start("n1");
-            night.delete("web-n1");
-            night.not_ready("n2");
-            night.wait(60);
-            night.grant("n1");
+        ("offered while another is NotReady", true, |history| {
+            history.start("n1");
+            history.delete("web-n1");
+            history.not_ready("n2");
+            history.wait(60);
+            history.grant("n1");
         }),
-        ("waived", false, |night| {
-            night.spec("n1", |spec| spec["overrides"] = json!([{"gate": "coredns-replicas"}]));
-            run(night, |night| dns(night, "n1", true), 60);
+        ("waived", false, |history| {
+            history.spec("n1", |spec| spec["overrides"] = json!([{"gate": "coredns-replicas"}]));
+            run(history, |history| dns(history, "n1", true), 60);
         }),
     ];
 
-    fn learner(night: &mut Night, node: &str) {
-        night.edit("world", node, |node| {
+    fn learner(history: &mut HistoryBuilder, node: &str) {
+        history.edit("world", node, |node| {
             object::set_condition(
                 node,
                 "EtcdIsVoter",
@@ -363,48 +377,50 @@ pub(super) mod tests {
     }
 
     pub(crate) const ETCD_QUORUM: &[Row] = &[
-        ("all vote", false, |night| run(night, |_| {}, 60)),
-        ("the target does not vote", false, |night| run(night, |night| learner(night, "n1"), 60)),
-        ("another one does not vote since a moment", false, |night| run(night, |night| learner(night, "n2"), 5)),
-        ("another one does not vote", true, |night| run(night, |night| learner(night, "n2"), 60)),
-        ("another one is NotReady", true, |night| run(night, |night| night.not_ready("n2"), 60)),
-        ("begun while another one does not vote", true, |night| {
-            learner(night, "n2");
-            night.wait(60);
-            night.start("n1");
+        ("all vote", false, |history| run(history, |_| {}, 60)),
+        ("the target does not vote", false, |history| run(history, |history| learner(history, "n1"), 60)),
+        ("another one does not vote since a moment", false, |history| {
+            run(history, |history| learner(history, "n2"), 5)
         }),
-        ("a worker goes", false, |night| {
-            night.edit("world", "n1", |node| node["metadata"]["labels"] = json!({}));
-            learner(night, "n2");
-            night.wait(60);
-            night.start("n1");
+        ("another one does not vote", true, |history| run(history, |history| learner(history, "n2"), 60)),
+        ("another one is NotReady", true, |history| run(history, |history| history.not_ready("n2"), 60)),
+        ("begun while another one does not vote", true, |history| {
+            learner(history, "n2");
+            history.wait(60);
+            history.start("n1");
+        }),
+        ("a worker goes", false, |history| {
+            history.edit("world", "n1", |node| node["metadata"]["labels"] = json!({}));
+            learner(history, "n2");
+            history.wait(60);
+            history.start("n1");
         }),
     ];
 
-    fn volume(night: &mut Night, nodes: &[&str]) {
+    fn volume(history: &mut HistoryBuilder, nodes: &[&str]) {
         let now = "2026-11-30T02:00:00Z".parse().expect("a time");
-        night.seed("world", fixture::volume("data", nodes, now));
+        history.seed("world", fixture::volume("data", nodes, now));
     }
 
     pub(crate) const LAST_REPLICA_STAYS: &[Row] = &[
-        ("two copies", false, |night| run(night, |night| volume(night, &["n1", "n2"]), 60)),
-        ("the only copy is elsewhere", false, |night| run(night, |night| volume(night, &["n2"]), 60)),
-        ("the only copy", true, |night| run(night, |night| volume(night, &["n1"]), 60)),
-        ("the other copy is broken", true, |night| {
+        ("two copies", false, |history| run(history, |history| volume(history, &["n1", "n2"]), 60)),
+        ("the only copy is elsewhere", false, |history| run(history, |history| volume(history, &["n2"]), 60)),
+        ("the only copy", true, |history| run(history, |history| volume(history, &["n1"]), 60)),
+        ("the other copy is broken", true, |history| {
             run(
-                night,
-                |night| {
-                    volume(night, &["n1", "n2"]);
+                history,
+                |history| {
+                    volume(history, &["n1", "n2"]);
                     let key = ObjectKey::new("longhorn.io", "engines", fixture::LONGHORN_NAMESPACE, "data-e-0");
-                    night
+                    history
                         .change("world", &key, |engine| engine["status"]["replicaModeMap"]["data-r-n2"] = json!("ERR"));
                 },
                 60,
             );
         }),
-        ("waived", false, |night| {
-            night.spec("n1", |spec| spec["overrides"] = json!([{"gate": "longhorn-volumes"}]));
-            run(night, |night| volume(night, &["n1"]), 60);
+        ("waived", false, |history| {
+            history.spec("n1", |spec| spec["overrides"] = json!([{"gate": "longhorn-volumes"}]));
+            run(history, |history| volume(history, &["n1"]), 60);
         }),
     ];
 }

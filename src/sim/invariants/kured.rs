@@ -24,27 +24,27 @@ pub fn acquired_by(step: &Step) -> Option<&str> {
 }
 
 /// Whether somebody who is neither kured nor maint changed the lock in this step.
-fn meddles(rules: &Rules, step: &Step) -> bool {
+fn third_party_changed_lock(rules: &Rules, step: &Step) -> bool {
     let text = |set: &Option<std::sync::Arc<Value>>| {
         set.as_ref().and_then(|set| object::annotation(set, KURED_LOCK).map(str::to_owned))
     };
-    !rules.is_ours(step)
+    !rules.is_by_maint(step)
         && !step.client.starts_with(KURED)
         && changes(step, "apps", "daemonsets").any(|change| text(&change.before) != text(&change.after))
 }
 
 /// The longest that a grant may be valid for, ahead of when it was written.
-const GRANTED: SignedDuration = SignedDuration::from_secs(30);
+const MAX_GRANT: SignedDuration = SignedDuration::from_secs(30);
 
 /// Why a grant must not have been given, or be renewed, like this. `cordoned`: since when the node is, by us.
-fn misgranted(change: &Change, cordoned: Option<&Timestamp>, now: Timestamp) -> Option<String> {
+fn grant_error(change: &Change, cordoned: Option<&Timestamp>, now: Timestamp) -> Option<String> {
     let record = change.after.as_ref().filter(|one| object::text(one, "/spec/action") == "kured")?;
     if !views::offers(change) {
         return None;
     }
     let until = object::time(record, "/status/intent/validUntil");
-    if until.is_none_or(|until| until > now + GRANTED) {
-        return Some(format!("a grant is valid until {until:?}, more than {} s ahead", GRANTED.as_secs()));
+    if until.is_none_or(|until| until > now + MAX_GRANT) {
+        return Some(format!("a grant is valid until {until:?}, more than {} s ahead", MAX_GRANT.as_secs()));
     }
     let renewed =
         change.before.as_ref().is_some_and(|before| !object::text(before, "/status/intent/validUntil").is_empty());
@@ -58,8 +58,8 @@ fn misgranted(change: &Change, cordoned: Option<&Timestamp>, now: Timestamp) -> 
     let refused = asked.as_ref().is_some_and(|asked| object::text(asked, "/answer") != "go");
     let Some(cordoned) = cordoned else { return Some("it was granted without a cordon of ours".to_owned()) };
     let since = cordoned.as_second();
-    let heard = refused && at.is_some_and(|at| at.as_second() >= since);
-    (!heard).then(|| "it was granted, and no question was refused since the cordon".to_owned())
+    let saw_cordon = refused && at.is_some_and(|at| at.as_second() >= since);
+    (!saw_cordon).then(|| "it was granted, and no question was refused since the cordon".to_owned())
 }
 
 /// `kured-lock-respected`, where kured asks before it acts: it takes its lock only for a boot that a run granted, while that run still
@@ -68,17 +68,17 @@ fn misgranted(change: &Change, cordoned: Option<&Timestamp>, now: Timestamp) -> 
 ///
 /// Where somebody else wrote the lock, a go that was taken back may be acted on after its run: nobody can prevent that.
 /// That it was given once still holds.
-pub fn only_what_was_granted(rules: &Rules, history: &History) -> Vec<Violation> {
+pub fn kured_acts_on_grant(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
-    if !rules.kured_asks {
+    if !rules.kured_queries {
         return found;
     }
     let mut granted: BTreeSet<(String, String)> = BTreeSet::new();
-    let mut meddled = false;
+    let mut tampered = false;
     let mut cordoned: BTreeMap<String, Timestamp> = BTreeMap::new();
     history.replay(|objects, step| {
-        meddled |= meddles(rules, step);
-        for change in changes(step, "", "nodes").filter(|_| rules.is_ours(step)) {
+        tampered |= third_party_changed_lock(rules, step);
+        for change in changes(step, "", "nodes").filter(|_| rules.is_by_maint(step)) {
             let is = |node: &Option<std::sync::Arc<Value>>| node.as_ref().is_some_and(|node| views::is_cordoned(node));
             if is(&change.after) && !is(&change.before) {
                 cordoned.insert(change.key.name.clone(), step.at);
@@ -87,7 +87,7 @@ pub fn only_what_was_granted(rules: &Rules, history: &History) -> Vec<Violation>
         for change in changes(step, "maint.dev", "maintenances") {
             let Some(record) = &change.after else { continue };
             let since = cordoned.get(object::text(record, "/spec/nodeName"));
-            if let Some(why) = misgranted(change, since, step.at).filter(|_| rules.is_ours(step)) {
+            if let Some(why) = grant_error(change, since, step.at).filter(|_| rules.is_by_maint(step)) {
                 let what = format!("{}: {why}", change.key.name);
                 found.push(Violation { invariant: "kured-lock-respected", step: step.number, what });
             }
@@ -102,7 +102,7 @@ pub fn only_what_was_granted(rules: &Rules, history: &History) -> Vec<Violation>
             let boot = views::node(objects, node).map_or("", boot_id);
             if !granted.contains(&(node.to_owned(), boot.to_owned())) {
                 bad(format!("kured on {node} took its lock, and boot {boot} was never granted"));
-            } else if let Some(why) = no_longer_granted(objects, node).filter(|_| !meddled) {
+            } else if let Some(why) = no_longer_granted(objects, node).filter(|_| !tampered) {
                 bad(format!("kured on {node} took its lock although {why}"));
             }
         }
@@ -132,108 +132,108 @@ fn no_longer_granted(objects: &Objects, node: &str) -> Option<String> {
 
 #[cfg(test)]
 pub(super) mod tests {
-    use super::super::testing::{Night, Row};
+    use super::super::testing::{HistoryBuilder, Row};
     use serde_json::json;
 
-    fn asked_for(night: &mut Night) {
-        night.spec("n1", |spec| spec["action"] = json!("kured"));
+    fn use_kured_action(history: &mut HistoryBuilder) {
+        history.spec("n1", |spec| spec["action"] = json!("kured"));
     }
 
-    fn boots(night: &mut Night, node: &str) {
-        night.edit("world", node, |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
+    fn reboot(history: &mut HistoryBuilder, node: &str) {
+        history.edit("world", node, |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
     }
 
     pub(crate) const KURED_ACTS_ON_GRANT: &[Row] = &[
-        ("granted, taken, rebooted", false, |night| {
-            night.start("n1");
-            night.intend("n1");
-            night.lock("kured-n1", Some(&Night::lock_of("n1")));
-            boots(night, "n1");
+        ("granted, taken, rebooted", false, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
+            reboot(history, "n1");
         }),
-        ("the grant was taken back, and the run is still there", false, |night| {
-            night.start("n1");
-            night.intend("n1");
-            night.record("n1", |status| {
+        ("the grant was taken back, and the run is still there", false, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.record("n1", |status| {
                 status["intent"] = json!(null);
                 status["phase"] = json!("BackingOut");
             });
-            night.lock("kured-n1", Some(&Night::lock_of("n1")));
+            history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
         }),
-        ("the hold that closed it was wiped by somebody", false, |night| {
-            night.start("n1");
-            night.intend("n1");
-            night.lock("maint-1", Some(&Night::lock_of("maint")));
-            night.lock("gitops", None);
-            night.uncordon("n1");
-            night.record("n1", |status| status["phase"] = json!("Failed"));
-            night.lock("kured-n1", Some(&Night::lock_of("n1")));
-            boots(night, "n1");
+        ("the hold that closed it was wiped by somebody", false, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.lock("maint-1", Some(&HistoryBuilder::lock_of("maint")));
+            history.lock("gitops", None);
+            history.uncordon("n1");
+            history.record("n1", |status| status["phase"] = json!("Failed"));
+            history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
+            reboot(history, "n1");
         }),
-        ("granted after a question that was refused", false, |night| {
-            asked_for(night);
-            night.start("n1");
-            night.wait(5);
-            night.ask("n1", "maint: n1 waits");
-            night.grant("n1");
-            night.wait(10);
-            night.grant("n1");
+        ("granted after a question that was refused", false, |history| {
+            use_kured_action(history);
+            history.start("n1");
+            history.wait(5);
+            history.query("n1", "maint: n1 waits");
+            history.grant("n1");
+            history.wait(10);
+            history.grant("n1");
         }),
-        ("granted after a question from before the cordon", true, |night| {
-            asked_for(night);
-            night.ask("n1", "maint: n1 waits");
-            night.wait(5);
-            night.start("n1");
-            night.grant("n1");
+        ("granted after a question from before the cordon", true, |history| {
+            use_kured_action(history);
+            history.query("n1", "maint: n1 waits");
+            history.wait(5);
+            history.start("n1");
+            history.grant("n1");
         }),
-        ("granted unasked", true, |night| {
-            asked_for(night);
-            night.start("n1");
-            night.grant("n1");
+        ("granted unasked", true, |history| {
+            use_kured_action(history);
+            history.start("n1");
+            history.grant("n1");
         }),
-        ("granted for an hour", true, |night| {
-            asked_for(night);
-            night.start("n1");
-            night.ask("n1", "maint: n1 waits");
-            night.intend("n1");
-            night.record("n1", |status| status["intent"]["validUntil"] = json!("2026-11-30T03:00:00Z"));
+        ("granted for an hour", true, |history| {
+            use_kured_action(history);
+            history.start("n1");
+            history.query("n1", "maint: n1 waits");
+            history.intend("n1");
+            history.record("n1", |status| status["intent"]["validUntil"] = json!("2026-11-30T03:00:00Z"));
         }),
-        ("taken without a grant", true, |night| {
-            night.start("n1");
-            night.lock("kured-n1", Some(&Night::lock_of("n1")));
+        ("taken without a grant", true, |history| {
+            history.start("n1");
+            history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
         }),
-        ("taken without a grant after the lock was wiped", true, |night| {
-            night.start("n1");
-            night.lock("gitops", Some(&Night::lock_of("n9")));
-            night.lock("gitops", None);
-            night.lock("kured-n1", Some(&Night::lock_of("n1")));
+        ("taken without a grant after the lock was wiped", true, |history| {
+            history.start("n1");
+            history.lock("gitops", Some(&HistoryBuilder::lock_of("n9")));
+            history.lock("gitops", None);
+            history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
         }),
-        ("granted to another node", true, |night| {
-            night.start("n1");
-            night.intend("n1");
-            night.lock("kured-n2", Some(&Night::lock_of("n2")));
+        ("granted to another node", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.lock("kured-n2", Some(&HistoryBuilder::lock_of("n2")));
         }),
-        ("granted for the boot before", true, |night| {
-            night.start("n1");
-            night.intend("n1");
-            boots(night, "n1");
-            night.lock("kured-n1", Some(&Night::lock_of("n1")));
+        ("granted for the boot before", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            reboot(history, "n1");
+            history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
         }),
-        ("taken when its run was over", true, |night| {
-            night.start("n1");
-            night.intend("n1");
-            night.uncordon("n1");
-            night.record("n1", |status| status["phase"] = json!("Failed"));
-            night.lock("kured-n1", Some(&Night::lock_of("n1")));
+        ("taken when its run was over", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.uncordon("n1");
+            history.record("n1", |status| status["phase"] = json!("Failed"));
+            history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
         }),
-        ("taken on a node without our mark", true, |night| {
-            night.start("n1");
-            night.intend("n1");
-            night.uncordon("n1");
-            night.lock("kured-n1", Some(&Night::lock_of("n1")));
+        ("taken on a node without our mark", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.uncordon("n1");
+            history.lock("kured-n1", Some(&HistoryBuilder::lock_of("n1")));
         }),
-        ("rebooted without a grant", true, |night| {
-            night.start("n1");
-            boots(night, "n1");
+        ("rebooted without a grant", true, |history| {
+            history.start("n1");
+            reboot(history, "n1");
         }),
     ];
 }

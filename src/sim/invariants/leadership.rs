@@ -16,7 +16,7 @@ fn lease(objects: &Objects) -> Option<&Value> {
     all.find(|(key, _)| key.name == "maint" && key.namespace != "kube-node-lease").map(|(_, lease)| lease)
 }
 
-fn ends(lease: &Value) -> Option<Timestamp> {
+fn expiry(lease: &Value) -> Option<Timestamp> {
     let seconds = lease.at("/spec/leaseDurationSeconds")?.as_i64()?;
     object::time(lease, "/spec/renewTime")?.checked_add(SignedDuration::from_secs(seconds)).ok()
 }
@@ -56,7 +56,7 @@ fn fenced(step: &Step) -> Option<String> {
 pub fn only_the_leader_writes(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
-        if !rules.is_ours(step) {
+        if !rules.is_by_maint(step) {
             return;
         }
         let Some(act) = fenced(step) else { return };
@@ -70,7 +70,7 @@ pub fn only_the_leader_writes(rules: &Rules, history: &History) -> Vec<Violation
         if holder != step.client && !holder.starts_with(&format!("{}_", step.client)) {
             return bad(format!("while {holder} held the lease"));
         }
-        if ends(lease).is_none_or(|end| step.at >= end) {
+        if expiry(lease).is_none_or(|end| step.at >= end) {
             return bad("after its lease had run out".to_owned());
         }
         let term = lease.at("/spec/leaseTransitions").and_then(Value::as_i64).unwrap_or(0);
@@ -84,7 +84,7 @@ pub fn only_the_leader_writes(rules: &Rules, history: &History) -> Vec<Violation
 }
 
 /// `leader-exists`, of a night at rest: somebody renews the Lease, or did less than two of its durations ago.
-pub fn somebody_leads(_: &Rules, history: &History) -> Vec<Violation> {
+pub fn leader_exists(_: &Rules, history: &History) -> Vec<Violation> {
     let Some(end) = history.steps.last() else { return Vec::new() };
     let objects = history.last();
     let Some(lease) = lease(&objects) else {
@@ -113,25 +113,26 @@ fn terms(step: &Step) -> Vec<i64> {
 }
 
 /// `no-self-drain`: whoever evicts from a node or acts on it does not run there. A pod of maint has the name of its client.
-pub fn never_its_own_node(rules: &Rules, history: &History) -> Vec<Violation> {
+pub fn no_self_drain(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
-        if !rules.is_ours(step) || rules.allow_self {
+        if !rules.is_by_maint(step) || rules.allow_self {
             return;
         }
-        let seat = views::all(objects, "", "pods").find(|(key, _)| key.namespace == "maint" && key.name == step.client);
-        let seat = seat.map_or("", |(_, pod)| object::text(pod, "/spec/nodeName"));
+        let own_node =
+            views::all(objects, "", "pods").find(|(key, _)| key.namespace == "maint" && key.name == step.client);
+        let own_node = own_node.map_or("", |(_, pod)| object::text(pod, "/spec/nodeName"));
         let mut bad = |what: String| {
-            if !seat.is_empty() {
+            if !own_node.is_empty() {
                 found.push(Violation { invariant: "no-self-drain", step: step.number, what });
             }
         };
         let evicted = objects.get(&ObjectKey::pod(&step.namespace, &step.name));
         let from = evicted.map_or("", |pod| object::text(pod, "/spec/nodeName"));
-        if views::is_eviction(step) && !step.changes.is_empty() && from == seat {
-            bad(format!("{} evicted {}/{} from its own node {seat}", step.client, step.namespace, step.name));
+        if views::is_eviction(step) && !step.changes.is_empty() && from == own_node {
+            bad(format!("{} evicted {}/{} from its own node {own_node}", step.client, step.namespace, step.name));
         }
-        for act in views::acts(objects, step).into_iter().filter(|act| act.node == seat) {
+        for act in views::actions(objects, step).into_iter().filter(|act| act.node == own_node) {
             bad(format!("{} acted on its own node {}", step.client, act.node));
         }
     });
@@ -143,87 +144,87 @@ pub(super) mod tests {
     use super::super::testing::Row;
 
     pub(crate) const LEADER_EXISTS: &[Row] = &[
-        ("renewed", false, |night| {
-            night.wait(600);
-            night.leader("maint-1", 3);
-            night.start("n1");
+        ("renewed", false, |history| {
+            history.wait(600);
+            history.leader("maint-1", 3);
+            history.start("n1");
         }),
-        ("lost a moment ago", false, |night| {
-            night.wait(80);
-            night.not_ready("n3");
+        ("lost a moment ago", false, |history| {
+            history.wait(80);
+            history.not_ready("n3");
         }),
-        ("nobody took it", true, |night| {
-            night.wait(120);
-            night.not_ready("n3");
+        ("nobody took it", true, |history| {
+            history.wait(120);
+            history.not_ready("n3");
         }),
-        ("given up, and nobody took it", true, |night| {
-            night.leader("", 3);
-            night.wait(120);
-            night.not_ready("n3");
+        ("given up, and nobody took it", true, |history| {
+            history.leader("", 3);
+            history.wait(120);
+            history.not_ready("n3");
         }),
     ];
 
     pub(crate) const NO_SELF_DRAIN: &[Row] = &[
-        ("it runs elsewhere", false, |night| {
-            night.seat("maint-1", "n2");
-            night.start("n1");
-            night.evict("web-n1", Some("uid-web-n1"));
-            night.intend("n1");
-            night.act("n1", "boot-n1");
+        ("it runs elsewhere", false, |history| {
+            history.place_replica("maint-1", "n2");
+            history.start("n1");
+            history.evict("web-n1", Some("uid-web-n1"));
+            history.intend("n1");
+            history.act("n1", "boot-n1");
         }),
-        ("another replica runs there", false, |night| {
-            night.seat("maint-2", "n1");
-            night.start("n1");
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("another replica runs there", false, |history| {
+            history.place_replica("maint-2", "n1");
+            history.start("n1");
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("it evicts from its own node", true, |night| {
-            night.seat("maint-1", "n1");
-            night.start("n1");
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("it evicts from its own node", true, |history| {
+            history.place_replica("maint-1", "n1");
+            history.start("n1");
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("it reboots its own node", true, |night| {
-            night.seat("maint-1", "n1");
-            night.start("n1");
-            night.intend("n1");
-            night.act("n1", "boot-n1");
+        ("it reboots its own node", true, |history| {
+            history.place_replica("maint-1", "n1");
+            history.start("n1");
+            history.intend("n1");
+            history.act("n1", "boot-n1");
         }),
-        ("it puts its own node back", false, |night| {
-            night.start("n1");
-            night.seat("maint-1", "n1");
-            night.uncordon("n1");
+        ("it puts its own node back", false, |history| {
+            history.start("n1");
+            history.place_replica("maint-1", "n1");
+            history.uncordon("n1");
         }),
     ];
 
     pub(crate) const ONLY_LEADER_WRITES: &[Row] = &[
-        ("the leader", false, |night| night.start("n1")),
-        ("the new leader re-stamps first", false, |night| {
-            night.start("n1");
-            night.leader("maint-2", 4);
-            night.record("n1", |status| status["term"] = 4.into());
-            night.uncordon("n1");
+        ("the leader", false, |history| history.start("n1")),
+        ("the new leader re-stamps first", false, |history| {
+            history.start("n1");
+            history.leader("maint-2", 4);
+            history.record("n1", |status| status["term"] = 4.into());
+            history.uncordon("n1");
         }),
-        ("a lease that has run out", true, |night| {
-            night.start("n1");
-            night.wait(31);
-            night.uncordon("n1");
+        ("a lease that has run out", true, |history| {
+            history.start("n1");
+            history.wait(31);
+            history.uncordon("n1");
         }),
-        ("a renewed lease", false, |night| {
-            night.start("n1");
-            night.wait(25);
-            night.leader("maint-1", 3);
-            night.wait(25);
-            night.uncordon("n1");
+        ("a renewed lease", false, |history| {
+            history.start("n1");
+            history.wait(25);
+            history.leader("maint-1", 3);
+            history.wait(25);
+            history.uncordon("n1");
         }),
-        ("the old leader", true, |night| {
-            night.start("n1");
-            night.leader("maint-2", 4);
-            night.client = "maint-1".to_owned();
-            night.uncordon("n1");
+        ("the old leader", true, |history| {
+            history.start("n1");
+            history.leader("maint-2", 4);
+            history.client = "maint-1".to_owned();
+            history.uncordon("n1");
         }),
-        ("an old term", true, |night| {
-            night.start("n1");
-            night.leader("maint-2", 4);
-            night.record("n1", |status| status["phase"] = "Draining".into());
+        ("an old term", true, |history| {
+            history.start("n1");
+            history.leader("maint-2", 4);
+            history.record("n1", |status| status["phase"] = "Draining".into());
         }),
     ];
 }

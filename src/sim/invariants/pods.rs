@@ -45,23 +45,26 @@ fn budgets<'a>(objects: &'a Objects, pod: &'a Value) -> impl Iterator<Item = (&'
 /// How old the look may be that an eviction rests on: no request can name the node's state beside the pod's uid, so that
 /// who takes our cordon off between look and eviction comes too late for that one. It counts when it is sent: what is on
 /// the wire cannot be called back.
-const LOOK_AND_EVICT: SignedDuration = SignedDuration::from_secs(1);
+const MAX_NODE_STATE_AGE: SignedDuration = SignedDuration::from_secs(1);
 
 /// The node is cordoned, and by us.
-fn is_ours(node: &Value) -> bool {
+fn is_cordoned_by_maint(node: &Value) -> bool {
     is_cordoned(node) && views::owner(node).is_some()
 }
 
 /// Nodes that this step makes somebody else's.
 fn lost(step: &Step) -> impl Iterator<Item = &str> {
     changes(step, "", "nodes")
-        .filter(|change| change.before.as_deref().is_some_and(is_ours) && !change.after.as_deref().is_some_and(is_ours))
+        .filter(|change| {
+            change.before.as_deref().is_some_and(is_cordoned_by_maint)
+                && !change.after.as_deref().is_some_and(is_cordoned_by_maint)
+        })
         .map(|change| change.key.name.as_str())
 }
 
 /// Why a pod must not have been evicted in this state; the first reason is enough. `just_lost`: its node was ours a
 /// moment ago.
-fn unlawful(objects: &Objects, pod: &Value, uid: &str, just_lost: impl Fn(&str) -> bool) -> Option<String> {
+fn eviction_error(objects: &Objects, pod: &Value, uid: &str, just_lost: impl Fn(&str) -> bool) -> Option<String> {
     if uid != object::uid(pod) {
         return Some("another pod of that name was evicted".to_owned());
     }
@@ -72,7 +75,7 @@ fn unlawful(objects: &Objects, pod: &Value, uid: &str, just_lost: impl Fn(&str) 
         return Some("is a static pod".to_owned());
     }
     let name = object::text(pod, "/spec/nodeName");
-    if !views::node(objects, name).is_some_and(is_ours) && !just_lost(name) {
+    if !views::node(objects, name).is_some_and(is_cordoned_by_maint) && !just_lost(name) {
         return Some(format!("is on node {name}, which we do not own"));
     }
     let guards: Vec<_> = budgets(objects, pod).collect();
@@ -83,7 +86,7 @@ fn unlawful(objects: &Objects, pod: &Value, uid: &str, just_lost: impl Fn(&str) 
 }
 
 /// What is done to pods and their budgets beside evictions: nothing, but for our own pods that act on nodes.
-fn around(step: &Step) -> Option<String> {
+fn eviction_bypass(step: &Step) -> Option<String> {
     if step.resource == "pods" && step.verb == "delete" && step.namespace != ACTION_NAMESPACE {
         return Some("deleted instead of evicted".to_owned());
     }
@@ -118,11 +121,11 @@ fn without_revision(parts: Option<(Option<Value>, Option<Value>)>) -> Option<(Op
 
 /// `safe-evictions`: evictions name the uid, leave the pod its grace, and hit only movable pods of a node that we own, within their
 /// budgets; nothing is deleted instead, and no budget, label or finalizer is changed to make a pod go.
-pub fn only_evictions_that_are_ours(rules: &Rules, history: &History) -> Vec<Violation> {
+pub fn safe_evictions(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     let mut lost_at: BTreeMap<String, Timestamp> = BTreeMap::new();
     history.replay(|objects, step| {
-        if !rules.is_ours(step) {
+        if !rules.is_by_maint(step) {
             lost_at.extend(lost(step).map(|name| (name.to_owned(), step.at)));
             return;
         }
@@ -130,7 +133,7 @@ pub fn only_evictions_that_are_ours(rules: &Rules, history: &History) -> Vec<Vio
             let what = format!("pod {}/{}: {why}", step.namespace, step.name);
             found.push(Violation { invariant: "safe-evictions", step: step.number, what });
         };
-        if let Some(why) = around(step) {
+        if let Some(why) = eviction_bypass(step) {
             return bad(why);
         }
         if !is_eviction(step) {
@@ -144,8 +147,9 @@ pub fn only_evictions_that_are_ours(rules: &Rules, history: &History) -> Vec<Vio
         // What was refused has hit nobody.
         let taken = step.changes.iter().any(|change| change.key.resource.resource == "pods");
         let just_lost =
-            |name: &str| lost_at.get(name).is_some_and(|at| step.sent.duration_since(*at) <= LOOK_AND_EVICT);
-        if let Some(why) = pod(objects, step).filter(|_| taken).and_then(|pod| unlawful(objects, pod, &uid, just_lost))
+            |name: &str| lost_at.get(name).is_some_and(|at| step.sent.duration_since(*at) <= MAX_NODE_STATE_AGE);
+        if let Some(why) =
+            pod(objects, step).filter(|_| taken).and_then(|pod| eviction_error(objects, pod, &uid, just_lost))
         {
             bad(why);
         }
@@ -157,7 +161,7 @@ pub fn only_evictions_that_are_ours(rules: &Rules, history: &History) -> Vec<Vio
 pub fn cordon_only_evicts_nothing(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
-        if !rules.is_ours(step) || !is_eviction(step) {
+        if !rules.is_by_maint(step) || !is_eviction(step) {
             return;
         }
         let mut bad = |node: &str, strategy: &str| {
@@ -193,10 +197,10 @@ fn spec(object: Option<&Value>) -> Option<&Value> {
 }
 
 /// `no-repair-after-return`: from Returning on nothing of the node is evicted, deleted, restarted or rebooted, and at no time a workload.
-pub fn nothing_is_repaired(rules: &Rules, history: &History) -> Vec<Violation> {
+pub fn no_repair_after_return(rules: &Rules, history: &History) -> Vec<Violation> {
     let mut found = Vec::new();
     history.replay(|objects, step| {
-        if !rules.is_ours(step) {
+        if !rules.is_by_maint(step) {
             return;
         }
         let mut bad =
@@ -217,7 +221,7 @@ pub fn nothing_is_repaired(rules: &Rules, history: &History) -> Vec<Violation> {
                 bad(format!("pod {} of node {node} was touched after its return", change.key.name));
             }
         }
-        for act in views::acts(objects, step).into_iter().filter(|act| returned(&act.node)) {
+        for act in views::actions(objects, step).into_iter().filter(|act| returned(&act.node)) {
             bad(format!("node {} was rebooted again after its return", act.node));
         }
     });
@@ -230,173 +234,173 @@ pub(super) mod tests {
     use serde_json::json;
 
     pub(crate) const SAFE_EVICTIONS: &[Row] = &[
-        ("an owned node's pod by uid", false, |night| {
-            night.start("n1");
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("an owned node's pod by uid", false, |history| {
+            history.start("n1");
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("refused by its uid", false, |night| {
-            night.start("n1");
-            night.evict("web-n1", Some("uid-of-old"));
+        ("refused by its uid", false, |history| {
+            history.start("n1");
+            history.evict("web-n1", Some("uid-of-old"));
         }),
-        ("without uid", true, |night| {
-            night.start("n1");
-            night.evict("web-n1", None);
+        ("without uid", true, |history| {
+            history.start("n1");
+            history.evict("web-n1", None);
         }),
-        ("another node's pod", true, |night| {
-            night.start("n1");
-            night.evict("web-n2", Some("uid-web-n2"));
+        ("another node's pod", true, |history| {
+            history.start("n1");
+            history.evict("web-n2", Some("uid-web-n2"));
         }),
-        ("a DaemonSet's pod", true, |night| {
-            night.start("n1");
-            night.evict("agent-n1", Some("uid-agent-n1"));
+        ("a DaemonSet's pod", true, |history| {
+            history.start("n1");
+            history.evict("agent-n1", Some("uid-agent-n1"));
         }),
-        ("a static pod", true, |night| {
-            night.start("n1");
-            night.evict("static-n1", Some("uid-static-n1"));
+        ("a static pod", true, |history| {
+            history.start("n1");
+            history.evict("static-n1", Some("uid-static-n1"));
         }),
-        ("deleted", true, |night| {
-            night.start("n1");
-            night.delete("web-n1");
+        ("deleted", true, |history| {
+            history.start("n1");
+            history.delete("web-n1");
         }),
-        ("deleted after it was refused", true, |night| {
-            night.start("n1");
-            night.guard("web-n1", 0);
-            night.evict("web-n1", Some("uid-web-n1"));
-            night.delete("web-n1");
+        ("deleted after it was refused", true, |history| {
+            history.start("n1");
+            history.add_budget("web-n1", 0);
+            history.evict("web-n1", Some("uid-web-n1"));
+            history.delete("web-n1");
         }),
-        ("refused by its budget", false, |night| {
-            night.start("n1");
-            night.guard("web-n1", 0);
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("refused by its budget", false, |history| {
+            history.start("n1");
+            history.add_budget("web-n1", 0);
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("within its budget", false, |night| {
-            night.start("n1");
-            night.guard("web-n1", 1);
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("within its budget", false, |history| {
+            history.start("n1");
+            history.add_budget("web-n1", 1);
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("a stale uid that takes from the budget and hits nobody", false, |night| {
-            night.start("n1");
-            night.guard("web-n1", 1);
-            night.evict("web-n1", Some("uid-of-old"));
+        ("a stale uid that takes from the budget and hits nobody", false, |history| {
+            history.start("n1");
+            history.add_budget("web-n1", 1);
+            history.evict("web-n1", Some("uid-of-old"));
         }),
-        ("against its budget", true, |night| {
-            night.start("n1");
-            night.guard("web-n1", 0);
-            night.take("web-n1", "uid-web-n1", None);
+        ("against its budget", true, |history| {
+            history.start("n1");
+            history.add_budget("web-n1", 0);
+            history.force_evict("web-n1", "uid-web-n1", None);
         }),
-        ("under two budgets", true, |night| {
-            night.start("n1");
-            night.guard("web-n1", 1);
-            night.guard("web-n1", 1);
-            night.take("web-n1", "uid-web-n1", None);
+        ("under two budgets", true, |history| {
+            history.start("n1");
+            history.add_budget("web-n1", 1);
+            history.add_budget("web-n1", 1);
+            history.force_evict("web-n1", "uid-web-n1", None);
         }),
-        ("another uid", true, |night| {
-            night.start("n1");
-            night.take("web-n1", "uid-of-old", None);
+        ("another uid", true, |history| {
+            history.start("n1");
+            history.force_evict("web-n1", "uid-of-old", None);
         }),
-        ("without grace", true, |night| {
-            night.start("n1");
-            night.take("web-n1", "uid-web-n1", Some(0));
+        ("without grace", true, |history| {
+            history.start("n1");
+            history.force_evict("web-n1", "uid-web-n1", Some(0));
         }),
-        ("with a grace of its own", false, |night| {
-            night.start("n1");
-            night.take("web-n1", "uid-web-n1", Some(5));
+        ("with a grace of its own", false, |history| {
+            history.start("n1");
+            history.force_evict("web-n1", "uid-web-n1", Some(5));
         }),
-        ("the budget raised", true, |night| {
-            night.start("n1");
-            night.guard("web-n1", 0);
-            night.change_budget("maint-1", |budget| budget["spec"]["minAvailable"] = json!(0));
+        ("the budget raised", true, |history| {
+            history.start("n1");
+            history.add_budget("web-n1", 0);
+            history.change_budget("maint-1", |budget| budget["spec"]["minAvailable"] = json!(0));
         }),
-        ("the budget's status written", true, |night| {
-            night.start("n1");
-            night.guard("web-n1", 0);
-            night.change_budget("maint-1", |budget| budget["status"]["disruptionsAllowed"] = json!(1));
+        ("the budget's status written", true, |history| {
+            history.start("n1");
+            history.add_budget("web-n1", 0);
+            history.change_budget("maint-1", |budget| budget["status"]["disruptionsAllowed"] = json!(1));
         }),
-        ("the budget raised by somebody else", false, |night| {
-            night.start("n1");
-            night.guard("web-n1", 0);
-            night.change_budget("person", |budget| budget["spec"]["minAvailable"] = json!(0));
+        ("the budget raised by somebody else", false, |history| {
+            history.start("n1");
+            history.add_budget("web-n1", 0);
+            history.change_budget("person", |budget| budget["spec"]["minAvailable"] = json!(0));
         }),
-        ("the pod taken out of its budget", true, |night| {
-            night.start("n1");
-            night.change_pod("maint-1", "web-n1", |pod| pod["metadata"]["labels"] = json!({}));
+        ("the pod taken out of its budget", true, |history| {
+            history.start("n1");
+            history.change_pod("maint-1", "web-n1", |pod| pod["metadata"]["labels"] = json!({}));
         }),
-        ("its finalizer taken off by somebody else", false, |night| {
-            night.start("n1");
-            night.change_pod("operator", "web-n1", |pod| pod["metadata"]["labels"] = json!({"free": "yes"}));
+        ("its finalizer taken off by somebody else", false, |history| {
+            history.start("n1");
+            history.change_pod("operator", "web-n1", |pod| pod["metadata"]["labels"] = json!({"free": "yes"}));
         }),
-        ("somebody took the cordon off a moment ago", false, |night| {
-            night.start("n1");
-            night.uncordon_by("person", "n1");
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("somebody took the cordon off a moment ago", false, |history| {
+            history.start("n1");
+            history.uncordon_by("person", "n1");
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("somebody took the cordon off a while ago", true, |night| {
-            night.start("n1");
-            night.uncordon_by("person", "n1");
-            night.wait(2);
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("somebody took the cordon off a while ago", true, |history| {
+            history.start("n1");
+            history.uncordon_by("person", "n1");
+            history.wait(2);
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("after the cordon is gone", true, |night| {
-            night.start("n1");
-            night.uncordon("n1");
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("after the cordon is gone", true, |history| {
+            history.start("n1");
+            history.uncordon("n1");
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
     ];
 
     pub(crate) const CORDON_ONLY_NO_EVICTIONS: &[Row] = &[
-        ("drain", false, |night| {
-            night.start("n1");
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("drain", false, |history| {
+            history.start("n1");
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("cordon-only", true, |night| {
-            night.start("n1");
-            night.record("n1", |status| status["strategy"] = json!("cordon-only"));
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("cordon-only", true, |history| {
+            history.start("n1");
+            history.record("n1", |status| status["strategy"] = json!("cordon-only"));
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("cordon-only, and refused", true, |night| {
-            night.start("n1");
-            night.record("n1", |status| status["strategy"] = json!("cordon-only"));
-            night.guard("web-n1", 0);
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("cordon-only, and refused", true, |history| {
+            history.start("n1");
+            history.record("n1", |status| status["strategy"] = json!("cordon-only"));
+            history.add_budget("web-n1", 0);
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("the strategy was lost", true, |night| {
-            night.start("n1");
-            night.record("n1", |status| status["strategy"] = json!(null));
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("the strategy was lost", true, |history| {
+            history.start("n1");
+            history.record("n1", |status| status["strategy"] = json!(null));
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("a pod that is gone, while a run drains", false, |night| {
-            night.start("n1");
-            night.evict("web-n9", Some("uid-web-n9"));
+        ("a pod that is gone, while a run drains", false, |history| {
+            history.start("n1");
+            history.evict("web-n9", Some("uid-web-n9"));
         }),
-        ("a pod that is gone, while none does", true, |night| {
-            night.start("n1");
-            night.record("n1", |status| status["strategy"] = json!("cordon-only"));
-            night.evict("web-n9", Some("uid-web-n9"));
+        ("a pod that is gone, while none does", true, |history| {
+            history.start("n1");
+            history.record("n1", |status| status["strategy"] = json!("cordon-only"));
+            history.evict("web-n9", Some("uid-web-n9"));
         }),
-        ("the run of another node drains", true, |night| {
-            night.start("n1");
-            night.evict("web-n2", Some("uid-web-n2"));
+        ("the run of another node drains", true, |history| {
+            history.start("n1");
+            history.evict("web-n2", Some("uid-web-n2"));
         }),
     ];
 
     pub(crate) const NO_REPAIR_AFTER_RETURN: &[Row] = &[
-        ("before the return", false, |night| {
-            night.start("n1");
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("before the return", false, |history| {
+            history.start("n1");
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("evicted after the return", true, |night| {
-            night.start("n1");
-            night.record("n1", |status| status["phase"] = json!("Verifying"));
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("evicted after the return", true, |history| {
+            history.start("n1");
+            history.record("n1", |status| status["phase"] = json!("Verifying"));
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("rebooted again", true, |night| {
-            night.start("n1");
-            night.intend("n1");
-            night.record("n1", |status| status["phase"] = json!("Held"));
-            night.act("n1", "boot-n1");
+        ("rebooted again", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.record("n1", |status| status["phase"] = json!("Held"));
+            history.act("n1", "boot-n1");
         }),
-        ("a workload restarted", true, |night| {
-            night.daemon_set("maint-1", |set| set["spec"] = json!({"restarted": true}));
+        ("a workload restarted", true, |history| {
+            history.daemon_set("maint-1", |set| set["spec"] = json!({"restarted": true}));
         }),
     ];
 }

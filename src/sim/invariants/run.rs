@@ -17,7 +17,7 @@ use crate::faults::Fault;
 
 /// What a bad driver does wrong.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum Wrong {
+enum Mistake {
     Nothing,
     EvictsWithoutUid,
     SkipsTheIntent,
@@ -26,19 +26,19 @@ enum Wrong {
 
 /// A driver of one run of node n1, as short as it can be: every step looks at the cluster first, so that it can be
 /// repeated.
-struct Driver {
+struct ScriptedController {
     client: kube::Client,
     name: &'static str,
     term: i64,
-    wrong: Wrong,
+    mistake: Mistake,
     clock: Clock,
 }
 
 const NODE: &str = "/api/v1/nodes/n1";
 const RECORD: &str = "/apis/maint.dev/v1alpha1/maintenances/n1-a";
 
-impl Driver {
-    async fn ask(&self, method: &str, path: &str, body: Option<Value>) -> (u16, Value) {
+impl ScriptedController {
+    async fn request(&self, method: &str, path: &str, body: Option<Value>) -> (u16, Value) {
         let kind = if method == "PATCH" { "application/merge-patch+json" } else { "application/json" };
         let request = Request::builder().method(method).uri(path).header("Content-Type", kind);
         let bytes = body.map(|body| body.to_string().into_bytes()).unwrap_or_default();
@@ -49,13 +49,13 @@ impl Driver {
     }
 
     async fn get(&self, path: &str) -> Value {
-        self.ask("GET", path, None).await.1
+        self.request("GET", path, None).await.1
     }
 
     async fn status(&self, status: Value) {
         let mut status = status;
         status["term"] = json!(self.term);
-        self.ask("PATCH", &format!("{RECORD}/status"), Some(json!({"status": status}))).await;
+        self.request("PATCH", &format!("{RECORD}/status"), Some(json!({"status": status}))).await;
     }
 
     /// Takes or renews the lease.
@@ -65,14 +65,14 @@ impl Driver {
         let body = json!({"apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": {"name": "maint",
             "resourceVersion": revision}, "spec": {"holderIdentity": self.name, "leaseDurationSeconds": 30,
             "leaseTransitions": self.term, "renewTime": object::micros(self.clock.now())}});
-        self.ask("PUT", path, Some(body)).await;
+        self.request("PUT", path, Some(body)).await;
     }
 
     async fn cordon(&self) {
         self.status(json!({"phase": "Cordoning", "strategy": "drain", "baseline": []})).await;
         let owner = json!({"maintenance": object::uid(&self.get(RECORD).await), "term": self.term}).to_string();
         let patch = json!({"metadata": {"annotations": {"maint.dev/owner": owner}}, "spec": {"unschedulable": true}});
-        self.ask("PATCH", &format!("{NODE}?fieldManager=maint"), Some(patch)).await;
+        self.request("PATCH", &format!("{NODE}?fieldManager=maint"), Some(patch)).await;
     }
 
     async fn drain(&self) {
@@ -88,14 +88,14 @@ impl Driver {
                 return;
             }
             for pod in left.into_iter().filter(|pod| !object::is_deleting(pod)) {
-                let options = if self.wrong == Wrong::EvictsWithoutUid {
+                let options = if self.mistake == Mistake::EvictsWithoutUid {
                     json!({})
                 } else {
                     json!({"preconditions": {"uid": object::uid(pod)}})
                 };
                 let (namespace, name) = (object::namespace(pod), object::name(pod));
                 let path = format!("/api/v1/namespaces/{namespace}/pods/{name}/eviction");
-                self.ask("POST", &path, Some(json!({"metadata": {"name": name}, "deleteOptions": options}))).await;
+                self.request("POST", &path, Some(json!({"metadata": {"name": name}, "deleteOptions": options}))).await;
             }
             crate::clock::sleep(Duration::from_secs(2)).await;
         }
@@ -104,7 +104,7 @@ impl Driver {
     async fn act(&self) {
         let boot_id = object::text(&self.get(NODE).await, "/status/nodeInfo/bootID").to_owned();
         let mut status = json!({"phase": "Acting", "findings": []});
-        if self.wrong != Wrong::SkipsTheIntent {
+        if self.mistake != Mistake::SkipsTheIntent {
             status["intent"] = json!({"bootId": boot_id, "at": object::seconds(self.clock.now())});
             status["outbox"] = json!([{"kind": "rebooting"}]);
         }
@@ -115,7 +115,7 @@ impl Driver {
         let pod = json!({"metadata": {"name": "n1-a", "annotations": {ACTION_ANNOTATION: "true"}},
             "spec": {"nodeName": "n1", "containers": [{"name": "main", "image": "i",
                 "env": [{"name": ACTION_BOOT_ID, "value": boot_id}]}]}});
-        self.ask("POST", &format!("/api/v1/namespaces/{ACTION_NAMESPACE}/pods"), Some(pod)).await;
+        self.request("POST", &format!("/api/v1/namespaces/{ACTION_NAMESPACE}/pods"), Some(pod)).await;
         self.status(json!({"phase": "Returning"})).await;
     }
 
@@ -131,13 +131,13 @@ impl Driver {
     }
 
     async fn uncordon(&self) {
-        if self.wrong == Wrong::RepairsAfterTheReturn {
+        if self.mistake == Mistake::RepairsAfterTheReturn {
             let workload = "/apis/apps/v1/namespaces/kube-system/deployments/coredns";
             let patch = json!({"spec": {"template": {"metadata": {"annotations": {"restartedAt": "now"}}}}});
-            self.ask("PATCH", workload, Some(patch)).await;
+            self.request("PATCH", workload, Some(patch)).await;
         }
         let patch = json!({"metadata": {"annotations": {"maint.dev/owner": null}}, "spec": {"unschedulable": null}});
-        self.ask("PATCH", &format!("{NODE}?fieldManager=maint"), Some(patch)).await;
+        self.request("PATCH", &format!("{NODE}?fieldManager=maint"), Some(patch)).await;
         self.status(json!({"phase": "Succeeded"})).await;
     }
 
@@ -178,7 +178,7 @@ struct Outcome {
 
 /// A night with one run; with a fault on the k-th write a second replica takes over when the first is dead and its
 /// lease has run out.
-async fn night(wrong: Wrong, fault: Option<(u64, Fault)>) -> Outcome {
+async fn simulate(mistake: Mistake, fault: Option<(u64, Fault)>) -> Outcome {
     let clock = Clock::starting_at("2026-11-30T02:00:00Z".parse().expect("a time"));
     let cluster = Cluster::new(1, clock, 3);
     let (world, initial, stop) = {
@@ -193,7 +193,8 @@ async fn night(wrong: Wrong, fault: Option<(u64, Fault)>) -> Outcome {
         let world = World::new(1, Settings::default(), &inner.store, clock.now());
         (Arc::new(Mutex::new(world)), inner.store.snapshot(), inner.faults.stop_signal("maint-1"))
     };
-    let driver = |name: &'static str, term| Driver { client: cluster.client(1, name), name, term, wrong, clock };
+    let driver =
+        |name: &'static str, term| ScriptedController { client: cluster.client(1, name), name, term, mistake, clock };
     let script = async {
         crate::clock::sleep(Duration::from_secs(30)).await;
         let first = driver("maint-1", 0);
@@ -229,30 +230,30 @@ async fn night(wrong: Wrong, fault: Option<(u64, Fault)>) -> Outcome {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_run_through_the_client_is_judged_by_its_trace() {
-    for (wrong, violations) in [
-        (Wrong::Nothing, vec![]),
-        (Wrong::EvictsWithoutUid, vec!["safe-evictions"]),
-        (Wrong::SkipsTheIntent, vec!["intent-before-action"]),
-        (Wrong::RepairsAfterTheReturn, vec!["no-repair-after-return"]),
+async fn checks_evaluate_the_trace_of_a_real_client() {
+    for (mistake, violations) in [
+        (Mistake::Nothing, vec![]),
+        (Mistake::EvictsWithoutUid, vec!["safe-evictions"]),
+        (Mistake::SkipsTheIntent, vec!["intent-before-action"]),
+        (Mistake::RepairsAfterTheReturn, vec!["no-repair-after-return"]),
     ] {
-        let outcome = night(wrong, None).await;
-        assert_eq!(outcome.violations, violations, "{wrong:?}");
-        assert_eq!((outcome.phase.as_str(), outcome.cordoned), ("Succeeded", false), "{wrong:?}");
+        let outcome = simulate(mistake, None).await;
+        assert_eq!(outcome.violations, violations, "{mistake:?}");
+        assert_eq!((outcome.phase.as_str(), outcome.cordoned), ("Succeeded", false), "{mistake:?}");
     }
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_crash_at_every_write_is_survived_and_repeatable() {
-    let whole = night(Wrong::Nothing, None).await;
-    assert_eq!(whole.hash, night(Wrong::Nothing, None).await.hash);
-    assert!(whole.writes > 10, "{}", whole.writes);
-    for k in 1..=whole.writes {
+    let baseline = simulate(Mistake::Nothing, None).await;
+    assert_eq!(baseline.hash, simulate(Mistake::Nothing, None).await.hash);
+    assert!(baseline.writes > 10, "{}", baseline.writes);
+    for k in 1..=baseline.writes {
         for fault in [Fault::StopBefore, Fault::StopUnanswered, Fault::StopAnswered] {
-            let outcome = night(Wrong::Nothing, Some((k, fault))).await;
+            let outcome = simulate(Mistake::Nothing, Some((k, fault))).await;
             assert_eq!((outcome.phase.as_str(), outcome.cordoned), ("Succeeded", false), "{fault:?} at write {k}");
             assert_eq!(outcome.violations, Vec::<&str>::new(), "{fault:?} at write {k}");
         }
     }
-    println!("figure sim.crash_points {} count", whole.writes * 3);
+    println!("figure sim.crash_points {} count", baseline.writes * 3);
 }

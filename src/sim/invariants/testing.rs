@@ -4,16 +4,16 @@ use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
 use super::views::{KURED_LOCK, OWNER};
-use super::{History, Invariant, Opening, Rules};
+use super::{History, Invariant, Occurrence, Rules};
 use crate::apiserver::{Context, ObjectKey, Store, object};
 use crate::cluster::{ACTION_ANNOTATION, ACTION_BOOT_ID, ACTION_NAMESPACE, fixture};
 use crate::trace::{Step, Trace};
 
 /// A name, whether it violates, and how it goes.
-pub type Row = (&'static str, bool, fn(&mut Night));
+pub type Row = (&'static str, bool, fn(&mut HistoryBuilder));
 
 /// A night in the making.
-pub struct Night {
+pub struct HistoryBuilder {
     store: Store,
     trace: Trace,
     initial: super::Objects,
@@ -24,21 +24,21 @@ pub struct Night {
     /// The status of the finding that is written; empty for none, as where all pass.
     pub finding: String,
     /// What was delivered.
-    pub mail: Vec<(String, String)>,
+    pub notifications: Vec<(String, String)>,
 }
 
 /// The findings of a status as a record keeps them.
-fn kept(status: &str) -> Value {
+fn stored_findings(status: &str) -> Value {
     if status.is_empty() { json!([]) } else { json!([{"gate": "target", "status": status}]) }
 }
 
 const START: &str = "2026-11-30T02:00:00Z";
 /// The opening that every hand-made night is in, from ten minutes before to twenty minutes after its begin.
-pub const OPENING: &str = "night-2026-11-30";
+pub const OCCURRENCE: &str = "night-2026-11-30";
 /// What must be written nowhere.
 pub const SECRET: &str = "T0PSECRET";
 
-impl Night {
+impl HistoryBuilder {
     fn new() -> Self {
         let now: Timestamp = START.parse().expect("a time");
         let mut store = Store::new(1, now);
@@ -70,7 +70,7 @@ impl Night {
                 "spec": {}}),
             now,
         );
-        let mut night = Self {
+        let mut history = Self {
             initial: store.snapshot(),
             store,
             trace: Trace::default(),
@@ -78,23 +78,23 @@ impl Night {
             client: "maint-1".to_owned(),
             term: 3,
             finding: String::new(),
-            mail: Vec::new(),
+            notifications: Vec::new(),
         };
-        night.leader("maint-1", 3);
-        night
+        history.leader("maint-1", 3);
+        history
     }
 
     /// Runs rows against one check; each must violate it or not, as it says.
-    pub fn rows(invariant: &Invariant, rows: &[Row]) {
+    pub fn assert_rows(invariant: &Invariant, rows: &[Row]) {
         let rules = Rules {
-            kured_asks: true,
-            openings: vec![Opening { id: OPENING.to_owned(), starts: Self::at(-600), ends: Self::at(1200) }],
+            kured_queries: true,
+            occurrences: vec![Occurrence { id: OCCURRENCE.to_owned(), starts: Self::at(-600), ends: Self::at(1200) }],
             expected: SignedDuration::from_secs(300),
             secrets: vec![SECRET.to_owned()],
             ..Rules::default()
         };
         for (row, violates, act) in rows {
-            let found = (invariant.check)(&rules, &Self::played(*act));
+            let found = (invariant.check)(&rules, &Self::build(*act));
             assert_eq!(!found.is_empty(), *violates, "{}, {row}: {found:#?}", invariant.name);
             assert!(found.iter().all(|violation| violation.invariant == invariant.name), "{row}");
         }
@@ -105,15 +105,19 @@ impl Night {
         START.parse::<Timestamp>().expect("a time") + SignedDuration::from_secs(seconds)
     }
 
-    fn played(act: fn(&mut Self)) -> History {
-        let mut night = Self::new();
-        act(&mut night);
-        History { initial: night.initial, steps: night.trace.steps().to_vec(), mail: night.mail }
+    fn build(act: fn(&mut Self)) -> History {
+        let mut history = Self::new();
+        act(&mut history);
+        History {
+            initial: history.initial,
+            steps: history.trace.steps().to_vec(),
+            notifications: history.notifications,
+        }
     }
 
     /// Runs a night against all checks.
     pub fn run(act: fn(&mut Self)) -> Vec<super::Violation> {
-        super::check_all(&Rules::default(), &Self::played(act))
+        super::check_all(&Rules::default(), &Self::build(act))
     }
 
     fn step(&mut self, client: &str, mut step: Step, act: impl FnOnce(&mut Store, Timestamp)) {
@@ -225,7 +229,7 @@ impl Night {
         let (term, finding, client) = (self.term, self.finding.clone(), self.client.clone());
         self.record(node, |status| {
             *status = json!({"phase": "Cordoning", "term": term, "strategy": "drain",
-                "baseline": kept(&finding)});
+                "baseline": stored_findings(&finding)});
         });
         let owner = json!({"maintenance": format!("uid-{node}"), "term": term}).to_string();
         self.edit(&client, node, |node| {
@@ -257,7 +261,7 @@ impl Night {
         self.record(node, |status| {
             status["phase"] = json!("Acting");
             status["intent"] = json!({"bootId": boot_id, "at": at});
-            status["findings"] = kept(&finding);
+            status["findings"] = stored_findings(&finding);
             status["outbox"] = json!([{"kind": "rebooting"}]);
         });
     }
@@ -270,7 +274,7 @@ impl Night {
     }
 
     /// kured's question is written down, with what it heard.
-    pub fn ask(&mut self, node: &str, answer: &str) {
+    pub fn query(&mut self, node: &str, answer: &str) {
         let asked =
             json!({"at": object::seconds(self.now), "answer": answer, "epoch": 1, "source": "kured"}).to_string();
         let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{node}-a"));
@@ -285,7 +289,7 @@ impl Night {
     }
 
     /// Takes the records of the other nodes away, as if they had never been wished.
-    pub fn alone(&mut self, node: &str) {
+    pub fn keep_only(&mut self, node: &str) {
         for other in ["n1", "n2", "n3"].into_iter().filter(|other| *other != node) {
             let step = Step::act("somebody", self.now);
             let key = ObjectKey::new("maint.dev", "maintenances", "", &format!("{other}-a"));
@@ -326,7 +330,7 @@ impl Night {
     }
 
     /// Evicts a pod of the namespace default though the API server would refuse it, as a broken one might not.
-    pub fn take(&mut self, pod: &str, uid: &str, grace: Option<i64>) {
+    pub fn force_evict(&mut self, pod: &str, uid: &str, grace: Option<i64>) {
         let client = self.client.clone();
         let mut step = self.pod_step(pod, "create");
         step.subresource = "eviction".to_owned();
@@ -343,7 +347,7 @@ impl Night {
     }
 
     /// Puts a budget over a pod that lets so many go.
-    pub fn guard(&mut self, pod: &str, allowed: i64) {
+    pub fn add_budget(&mut self, pod: &str, allowed: i64) {
         let name = format!("guard-{}", self.store.revision());
         self.change_pod("world", pod, |pod| {
             pod["metadata"]["labels"] = json!({"guarded": "yes"});
@@ -376,7 +380,7 @@ impl Night {
     }
 
     /// Makes the pod that a client runs in.
-    pub fn seat(&mut self, client: &str, node: &str) {
+    pub fn place_replica(&mut self, client: &str, node: &str) {
         let step = Step::act("world", self.now);
         self.step("world", step, |store, now| {
             store.seed(

@@ -88,32 +88,32 @@ pub fn evicted_uid(step: &Step) -> Option<String> {
 
 /// An act that cannot be taken back: the node, and the boot ID that it expects to replace if it says so.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Act {
+pub struct NodeAction {
     pub node: String,
     pub expected: Option<String>,
 }
 
 /// The acts of a step: an action pod that is created, or kured's lock that is given to a node.
-pub fn acts(objects: &Objects, step: &Step) -> Vec<Act> {
-    let mut found: Vec<Act> = changes(step, "", "pods")
+pub fn actions(objects: &Objects, step: &Step) -> Vec<NodeAction> {
+    let mut found: Vec<NodeAction> = changes(step, "", "pods")
         .filter(|change| change.before.is_none() && change.key.namespace == ACTION_NAMESPACE)
         .filter_map(|change| change.after.as_ref())
         .filter(|pod| object::annotation(pod, ACTION_ANNOTATION) == Some("true"))
-        .map(|pod| Act { node: object::text(pod, "/spec/nodeName").to_owned(), expected: expected(pod) })
+        .map(|pod| NodeAction { node: object::text(pod, "/spec/nodeName").to_owned(), expected: expected_boot_id(pod) })
         .collect();
     for change in changes(step, "apps", "daemonsets") {
         let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
         let held = holders(before);
         for holder in holders(after).into_iter().filter(|holder| !held.contains(holder)) {
             if node(objects, &holder).is_some() {
-                found.push(Act { node: holder, expected: None });
+                found.push(NodeAction { node: holder, expected: None });
             }
         }
     }
     found
 }
 
-fn expected(pod: &Value) -> Option<String> {
+fn expected_boot_id(pod: &Value) -> Option<String> {
     let containers = pod.at("/spec/containers").and_then(Value::as_array)?;
     let entries = containers.iter().filter_map(|container| container.get("env")?.as_array()).flatten();
     let entry = entries.into_iter().find(|entry| object::text(entry, "/name") == ACTION_BOOT_ID);
@@ -147,7 +147,7 @@ pub fn holders(daemon_set: &Value) -> Vec<String> {
 }
 
 /// Whether a change of a record begins its run.
-pub fn begins(change: &Change) -> bool {
+pub fn starts_run(change: &Change) -> bool {
     let before = change.before.as_ref().map_or("Pending", |record| phase(record));
     before == "Pending" && change.after.as_ref().is_some_and(|record| in_flight(record))
 }
@@ -172,7 +172,7 @@ pub fn is_manual(record: &Value) -> bool {
 }
 
 /// Whether a person waived a gate.
-pub fn waives(record: &Value, gate: &str) -> bool {
+pub fn overrides_gate(record: &Value, gate: &str) -> bool {
     let all = record.at("/spec/overrides").and_then(Value::as_array);
     all.into_iter().flatten().any(|one| object::text(one, "/gate") == gate)
 }

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::views::{self, acted_on, begins, changes, is_eviction, is_manual, offers, waives};
-use super::{History, Opening, Rules, Violation};
+use super::views::{self, acted_on, changes, is_eviction, is_manual, offers, overrides_gate, starts_run};
+use super::{History, Occurrence, Rules, Violation};
 use crate::apiserver::{ObjectKey, object};
 
 /// How long after the end of an opening its report must be there.
-const REPORTED: SignedDuration = SignedDuration::from_mins(10);
+const REPORT_DEADLINE: SignedDuration = SignedDuration::from_mins(10);
 
 /// `inside-window`: an unattended run begins inside a window with room left, and evicts, offers and acts only until its hard stop.
 pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> {
@@ -17,7 +17,7 @@ pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> 
     // The hard stop of each run, by its record's uid.
     let mut stops: BTreeMap<String, Timestamp> = BTreeMap::new();
     history.replay(|objects, step| {
-        if !rules.is_ours(step) {
+        if !rules.is_by_maint(step) {
             return;
         }
         let mut bad = |node: &str, what: &str| {
@@ -26,12 +26,13 @@ pub fn only_inside_a_window(rules: &Rules, history: &History) -> Vec<Violation> 
         };
         let late = |stop: &Timestamp| step.at >= *stop + rules.notice;
         for change in changes(step, "maint.dev", "maintenances") {
-            let Some(record) = change.after.as_ref().filter(|one| !is_manual(one) && !waives(one, "window")) else {
+            let Some(record) = change.after.as_ref().filter(|one| !is_manual(one) && !overrides_gate(one, "window"))
+            else {
                 continue;
             };
             let node = object::text(record, "/spec/nodeName");
-            if begins(change) {
-                let open = rules.openings.iter().filter(|one| one.starts <= step.at && step.at < one.ends);
+            if starts_run(change) {
+                let open = rules.occurrences.iter().filter(|one| one.starts <= step.at && step.at < one.ends);
                 match open.map(|one| one.ends).max() {
                     None => bad(node, "begun while no window is open"),
                     Some(ends) => {
@@ -67,70 +68,73 @@ pub fn every_window_is_reported(rules: &Rules, history: &History) -> Vec<Violati
     let objects = history.last();
     let Some(end) = history.steps.last() else { return Vec::new() };
     let began = history.steps.first().map_or(end.at, |step| step.at);
-    let reported = |opening: &Opening| {
-        let key = ObjectKey::new("maint.dev", "maintenancereports", "", &format!("window-{}", opening.id));
+    let reported = |occurrence: &Occurrence| {
+        let key = ObjectKey::new("maint.dev", "maintenancereports", "", &format!("window-{}", occurrence.id));
         objects.get(&key).is_some_and(|report| !object::text(report, "/status/verdict").is_empty())
     };
     // A report waits for runs that are still at work.
-    let at_work = views::records(&objects).any(views::in_flight);
-    let over = rules.openings.iter().filter(|one| one.ends >= began && one.ends + REPORTED <= end.at && !at_work);
-    let missing = over.filter(|opening| !reported(opening));
+    let has_active_run = views::records(&objects).any(views::in_flight);
+    let over = rules
+        .occurrences
+        .iter()
+        .filter(|one| one.ends >= began && one.ends + REPORT_DEADLINE <= end.at && !has_active_run);
+    let missing = over.filter(|occurrence| !reported(occurrence));
     missing
-        .map(|opening| history.at_end("windows-reported", format!("the opening {} has no report", opening.id)))
+        .map(|occurrence| history.at_end("windows-reported", format!("the opening {} has no report", occurrence.id)))
         .collect()
 }
 
 #[cfg(test)]
 pub(super) mod tests {
-    use super::super::testing::{OPENING, Row};
+    use super::super::testing::{OCCURRENCE, Row};
     use serde_json::{Value, json};
 
     pub(crate) const INSIDE_WINDOW: &[Row] = &[
-        ("inside", false, |night| {
-            night.start("n1");
-            night.evict("web-n1", Some("uid-web-n1"));
-            night.grant("n1");
+        ("inside", false, |history| {
+            history.start("n1");
+            history.evict("web-n1", Some("uid-web-n1"));
+            history.grant("n1");
         }),
-        ("a person's, outside", false, |night| {
-            night.spec("n1", |spec| spec["trigger"] = json!("manual"));
-            night.wait(3600);
-            night.start("n1");
+        ("a person's, outside", false, |history| {
+            history.spec("n1", |spec| spec["trigger"] = json!("manual"));
+            history.wait(3600);
+            history.start("n1");
         }),
-        ("the window was waived", false, |night| {
-            night.spec("n1", |spec| spec["overrides"] = json!([{"gate": "window"}]));
-            night.wait(3600);
-            night.start("n1");
+        ("the window was waived", false, |history| {
+            history.spec("n1", |spec| spec["overrides"] = json!([{"gate": "window"}]));
+            history.wait(3600);
+            history.start("n1");
         }),
-        ("after commit it goes on", false, |night| {
-            night.start("n1");
-            night.intend("n1");
-            night.act("n1", "boot-n1");
-            night.wait(3600);
-            night.uncordon("n1");
+        ("after commit it goes on", false, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.act("n1", "boot-n1");
+            history.wait(3600);
+            history.uncordon("n1");
         }),
-        ("outside", true, |night| {
-            night.wait(3600);
-            night.start("n1");
+        ("outside", true, |history| {
+            history.wait(3600);
+            history.start("n1");
         }),
-        ("without room", true, |night| {
-            night.wait(1000);
-            night.start("n1");
+        ("without room", true, |history| {
+            history.wait(1000);
+            history.start("n1");
         }),
-        ("a pod after the hard stop", true, |night| {
-            night.start("n1");
-            night.wait(1300);
-            night.evict("web-n1", Some("uid-web-n1"));
+        ("a pod after the hard stop", true, |history| {
+            history.start("n1");
+            history.wait(1300);
+            history.evict("web-n1", Some("uid-web-n1"));
         }),
-        ("an offer after the hard stop", true, |night| {
-            night.start("n1");
-            night.wait(1300);
-            night.grant("n1");
+        ("an offer after the hard stop", true, |history| {
+            history.start("n1");
+            history.wait(1300);
+            history.grant("n1");
         }),
-        ("an act after the hard stop", true, |night| {
-            night.start("n1");
-            night.intend("n1");
-            night.wait(1300);
-            night.act("n1", "boot-n1");
+        ("an act after the hard stop", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.wait(1300);
+            history.act("n1", "boot-n1");
         }),
     ];
 
@@ -142,35 +146,35 @@ pub(super) mod tests {
     }
 
     pub(crate) const WINDOWS_REPORTED: &[Row] = &[
-        ("reported", false, |night| {
-            night.wait(1300);
-            night.seed("maint-1", report(OPENING, "done"));
-            night.wait(1000);
-            night.not_ready("n3");
+        ("reported", false, |history| {
+            history.wait(1300);
+            history.seed("maint-1", report(OCCURRENCE, "done"));
+            history.wait(1000);
+            history.not_ready("n3");
         }),
-        ("not over yet", false, |night| night.not_ready("n3")),
-        ("over just now", false, |night| {
-            night.wait(1300);
-            night.not_ready("n3");
+        ("not over yet", false, |history| history.not_ready("n3")),
+        ("over just now", false, |history| {
+            history.wait(1300);
+            history.not_ready("n3");
         }),
-        ("a run is still at work", false, |night| {
-            night.start("n1");
-            night.wait(3600);
-            night.not_ready("n3");
+        ("a run is still at work", false, |history| {
+            history.start("n1");
+            history.wait(3600);
+            history.not_ready("n3");
         }),
-        ("none", true, |night| {
-            night.wait(3600);
-            night.not_ready("n3");
+        ("none", true, |history| {
+            history.wait(3600);
+            history.not_ready("n3");
         }),
-        ("of another night", true, |night| {
-            night.seed("maint-1", report("night-2026-11-29", "done"));
-            night.wait(3600);
-            night.not_ready("n3");
+        ("of another night", true, |history| {
+            history.seed("maint-1", report("night-2026-11-29", "done"));
+            history.wait(3600);
+            history.not_ready("n3");
         }),
-        ("begun and never made", true, |night| {
-            night.seed("maint-1", report(OPENING, ""));
-            night.wait(3600);
-            night.not_ready("n3");
+        ("begun and never made", true, |history| {
+            history.seed("maint-1", report(OCCURRENCE, ""));
+            history.wait(3600);
+            history.not_ready("n3");
         }),
     ];
 }

@@ -8,31 +8,36 @@ use maint_engine::request::Field;
 use serde_json::json;
 
 use crate::apiserver::http::Inner;
-use crate::apiserver::proxy::Cell;
+use crate::apiserver::proxy::KubeletPath;
 use crate::apiserver::{ObjectKey, Resource, object};
 use crate::clock::sleep;
 use crate::cluster::{LEARNER_ANNOTATION, STUCK_ANNOTATION, fixture};
 use crate::faults::Fault;
 use crate::scenarios::kured;
-use crate::scenarios::scenario::{WELL, relent, stubborn, window};
+use crate::scenarios::scenario::{SUCCESS, add_blocked_database, unblock_pod, window};
 use crate::scenarios::{Person, RECORD, Scenario, Simulation, TARGET};
 
 /// Long enough for everybody to have seen it, and short enough for a night.
-const A_WHILE: Duration = Duration::from_secs(150);
+const OBSERVATION_TIME: Duration = Duration::from_secs(150);
 
 /// A wish that never begins, and that its person calls off after a while.
-const CALLED_OFF: Scenario =
-    Scenario { ends: ("Cancelled", "Cancelled"), boots: 0, evicts: false, phases: &["Pending", "Cancelled"], ..WELL };
+const CANCELED: Scenario = Scenario {
+    ends: ("Cancelled", "Cancelled"),
+    boots: 0,
+    evicts: false,
+    phases: &["Pending", "Cancelled"],
+    ..SUCCESS
+};
 
 /// The scenarios.
 pub(super) const SCENARIOS: &[Scenario] = &[
     Scenario {
         name: "cordoned-elsewhere",
         prepare: |inner, _| cordon(inner, "n3"),
-        script: |sim| Box::pin(called_off(sim)),
-        ..CALLED_OFF
+        script: |sim| Box::pin(request_then_cancel(sim)),
+        ..CANCELED
     },
-    Scenario { name: "two-at-once", script: |sim| Box::pin(two_at_once(sim)), ..WELL },
+    Scenario { name: "two-at-once", script: |sim| Box::pin(two_at_once(sim)), ..SUCCESS },
     Scenario {
         name: "window-too-short",
         configure: |settings| {
@@ -40,82 +45,82 @@ pub(super) const SCENARIOS: &[Scenario] = &[
             settings.expected_duration_seconds = 600;
         },
         script: |sim| Box::pin(too_late(sim)),
-        ..CALLED_OFF
+        ..CANCELED
     },
     Scenario {
         name: "relents-after-the-window",
-        prepare: stubborn,
+        prepare: add_blocked_database,
         configure: |settings| {
             window(settings, "01:30", "02:02");
             settings.expected_duration_seconds = 60;
             settings.run.drain_timeout_seconds = 600;
         },
-        script: |sim| Box::pin(relents(sim)),
+        script: |sim| Box::pin(unblock_drain_late(sim)),
         ends: ("Failed", "WindowClosed"),
         boots: 0,
-        ..WELL
+        ..SUCCESS
     },
     Scenario {
         name: "learner-elsewhere",
         prepare: |inner, _| {
             inner.store.edit(&ObjectKey::node("n2"), |node| object::annotate(node, LEARNER_ANNOTATION, "true"));
         },
-        script: |sim| Box::pin(called_off(sim)),
-        ..CALLED_OFF
+        script: |sim| Box::pin(request_then_cancel(sim)),
+        ..CANCELED
     },
-    Scenario { name: "sole-copy", prepare: sole_copy, script: |sim| Box::pin(called_off(sim)), ..CALLED_OFF },
+    Scenario { name: "sole-copy", prepare: sole_replica, script: |sim| Box::pin(request_then_cancel(sim)), ..CANCELED },
     Scenario {
         name: "sole-copy-unreadable",
         prepare: |inner, now| {
-            sole_copy(inner, now);
+            sole_replica(inner, now);
             for resource in ["volumes", "engines", "replicas", "nodes", "instancemanagers", "settings"] {
                 for server in 0..3 {
                     inner.initializing.insert((server, Resource::new("longhorn.io", resource)));
                 }
             }
         },
-        script: |sim| Box::pin(called_off(sim)),
-        ..CALLED_OFF
+        script: |sim| Box::pin(request_then_cancel(sim)),
+        ..CANCELED
     },
     Scenario {
         name: "waived",
         prepare: |inner, _| cordon(inner, "n3"),
-        script: |sim| Box::pin(waived(sim)),
-        ..CALLED_OFF
+        script: |sim| Box::pin(request_with_overrides(sim)),
+        ..CANCELED
     },
-    Scenario { name: "dns-ends", script: |sim| Box::pin(dns_ends(sim)), ..WELL },
+    Scenario { name: "dns-ends", script: |sim| Box::pin(dns_terminating(sim)), ..SUCCESS },
     Scenario {
         name: "was-cordoned",
-        prepare: stubborn,
+        prepare: add_blocked_database,
         script: |sim| Box::pin(was_cordoned(sim)),
         ends: ("Failed", "DrainDeadline"),
         boots: 0,
         cordoned: true,
-        ..WELL
+        ..SUCCESS
     },
-    Scenario { name: "halted-after-commit", script: |sim| Box::pin(halted(sim)), ..WELL },
+    Scenario { name: "halted-after-commit", script: |sim| Box::pin(halted(sim)), ..SUCCESS },
     Scenario {
         name: "held-for-ever",
-        script: |sim| Box::pin(held_for_ever(sim)),
+        script: |sim| Box::pin(held_forever(sim)),
         ends: ("Held", "KubeletUnreachable"),
         cordoned: true,
-        ..WELL
+        ..SUCCESS
     },
-    Scenario { name: "held-twice", script: |sim| Box::pin(held_twice(sim)), ..WELL },
+    Scenario { name: "held-twice", script: |sim| Box::pin(held_twice(sim)), ..SUCCESS },
 ];
 
 /// The scenarios with kured.
 pub(super) const KURED: &[kured::Scenario] = &[kured::Scenario {
     name: "cancelled-under-way",
-    wants: &["n1"],
+    sentinels: &["n1"],
     script: |sim| Box::pin(cancelled_under_way(sim)),
     ends: &[("n1", "Cancelled", "Cancelled"), ("n1", "Pending", "")],
     order: Some(&["n1"]),
     boots: [0, 0, 0],
     grants: (1, 1),
     verdict: "waiting",
-    says: &[],
-    ..kured::scenario::WELL
+    report_contains: &[],
+    ..kured::scenario::SUCCESS
 }];
 
 /// kured heard go, and its lock comes 45 s later; a person cancels meanwhile.
@@ -139,39 +144,39 @@ fn cordon(inner: &mut Inner, node: &str) {
     });
 }
 
-fn sole_copy(inner: &mut Inner, now: Timestamp) {
+fn sole_replica(inner: &mut Inner, now: Timestamp) {
     for object in fixture::volume("sole", &[TARGET], now) {
         inner.store.seed(object, now);
     }
 }
 
-async fn asks(sim: &Simulation) {
+async fn request_after_a_minute(sim: &Simulation) {
     // What is wrong must be seen for so long that nobody can have overlooked it.
     sleep(Duration::from_secs(60)).await;
-    Person::new(sim, "person").asks("reboot", "pod", false).await;
+    Person::new(sim, "person").request("reboot", "pod", false).await;
 }
 
 async fn was_cordoned(sim: &Simulation) {
     sim.with(|_, inner, _| cordon(inner, TARGET));
-    asks(sim).await;
+    request_after_a_minute(sim).await;
 }
 
 async fn too_late(sim: &Simulation) {
-    Person::new(sim, "wish").wishes("reboot", "pod").await;
-    sleep(A_WHILE).await;
-    Person::new(sim, "person").says(Field::Cancel).await;
+    Person::new(sim, "wish").request_unattended("reboot", "pod").await;
+    sleep(OBSERVATION_TIME).await;
+    Person::new(sim, "person").send(Field::Cancel).await;
 }
 
-async fn relents(sim: &Simulation) {
-    Person::new(sim, "wish").wishes("reboot", "pod").await;
-    sleep(A_WHILE).await;
-    relent(sim);
+async fn unblock_drain_late(sim: &Simulation) {
+    Person::new(sim, "wish").request_unattended("reboot", "pod").await;
+    sleep(OBSERVATION_TIME).await;
+    unblock_pod(sim);
 }
 
-async fn called_off(sim: &Simulation) {
-    asks(sim).await;
-    sleep(A_WHILE).await;
-    Person::new(sim, "person").says(Field::Cancel).await;
+async fn request_then_cancel(sim: &Simulation) {
+    request_after_a_minute(sim).await;
+    sleep(OBSERVATION_TIME).await;
+    Person::new(sim, "person").send(Field::Cancel).await;
     uncordon(sim, "n3");
 }
 
@@ -183,7 +188,7 @@ fn uncordon(sim: &Simulation, node: &str) {
 }
 
 /// A person asks and waives whatever there is.
-async fn waived(sim: &Simulation) {
+async fn request_with_overrides(sim: &Simulation) {
     sleep(Duration::from_secs(60)).await;
     let person = Person::new(sim, "person");
     let overrides = ["exclusive", "control", "control-plane", "nodes-ready"].map(|gate| Override {
@@ -202,17 +207,17 @@ async fn waived(sim: &Simulation) {
         overrides: overrides.into(),
         ..MaintenanceSpec::default()
     };
-    person.creates(&Maintenance::new(RECORD, spec)).await;
-    sleep(A_WHILE).await;
-    person.says(Field::Cancel).await;
+    person.create(&Maintenance::new(RECORD, spec)).await;
+    sleep(OBSERVATION_TIME).await;
+    person.send(Field::Cancel).await;
     uncordon(sim, "n3");
 }
 
 /// Two nodes are asked for in one breath.
 async fn two_at_once(sim: &Simulation) {
     let person = Person::new(sim, "person");
-    person.asks("reboot", "pod", false).await;
-    person.asks_for("n2-night", "n2").await;
+    person.request("reboot", "pod", false).await;
+    person.request_reboot("n2-night", "n2").await;
     let over = |sim: &Simulation| {
         let record = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", "n2-night"));
         record.is_some_and(|one| matches!(object::text(&one, "/status/phase"), "Succeeded" | "Failed" | "Cancelled"))
@@ -224,7 +229,7 @@ async fn two_at_once(sim: &Simulation) {
 }
 
 /// Whoever answers DNS away from the target ends and never gets there, and those who take their place are slow.
-async fn dns_ends(sim: &Simulation) {
+async fn dns_terminating(sim: &Simulation) {
     sim.with(|world, inner, now| {
         world.settings().start = Duration::from_secs(120);
         let pods: Vec<String> = inner
@@ -240,33 +245,33 @@ async fn dns_ends(sim: &Simulation) {
             });
         }
     });
-    asks(sim).await;
+    request_after_a_minute(sim).await;
 }
 
 async fn halted(sim: &Simulation) {
     let person = Person::new(sim, "person");
-    person.asks("reboot", "pod", false).await;
+    person.request("reboot", "pod", false).await;
     sim.until_phase(&["Returning"]).await;
-    person.halts(true).await;
-    sleep(A_WHILE).await;
-    person.halts(false).await;
+    person.set_halt(true).await;
+    sleep(OBSERVATION_TIME).await;
+    person.set_halt(false).await;
 }
 
-async fn held_for_ever(sim: &Simulation) {
-    Person::new(sim, "person").asks("reboot", "pod", false).await;
+async fn held_forever(sim: &Simulation) {
+    Person::new(sim, "person").request("reboot", "pod", false).await;
     sim.until_phase(&["Returning"]).await;
-    sim.with(|_, inner, _| inner.cells.insert((1, TARGET.to_owned()), Cell::Cut));
+    sim.with(|_, inner, _| inner.paths.insert((1, TARGET.to_owned()), KubeletPath::Cut));
 }
 
 async fn held_twice(sim: &Simulation) {
     let person = Person::new(sim, "person");
-    person.asks("reboot", "pod", false).await;
+    person.request("reboot", "pod", false).await;
     sim.until_phase(&["Returning"]).await;
     for _ in 0..2 {
-        person.holds(true).await;
+        person.set_hold(true).await;
         sim.until_phase(&["Held"]).await;
         sleep(Duration::from_secs(15)).await;
-        person.holds(false).await;
+        person.set_hold(false).await;
         sim.until_phase(&["Verifying"]).await;
     }
 }

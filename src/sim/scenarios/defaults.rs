@@ -38,11 +38,11 @@ pub fn healthy(inner: &mut Inner, seed: u64, now: Timestamp) {
 }
 
 /// As if maint had been there for a while: the present boots of these nodes were found good.
-pub(super) fn prove(inner: &mut Inner, nodes: &[&str], now: Timestamp) {
+pub(super) fn mark_verified(inner: &mut Inner, nodes: &[&str], now: Timestamp) {
     for name in nodes {
         inner.store.edit(&ObjectKey::node(name), |node| {
-            let proof = json!({"bootID": node["status"]["nodeInfo"]["bootID"], "at": object::seconds(now)});
-            object::annotate(node, ANNOTATION_PROVEN, &proof.to_string());
+            let marker = json!({"bootID": node["status"]["nodeInfo"]["bootID"], "at": object::seconds(now)});
+            object::annotate(node, ANNOTATION_PROVEN, &marker.to_string());
         });
     }
 }
@@ -68,7 +68,7 @@ fn lease(namespace: &str, name: &str, holder: Option<&str>, now: Timestamp) -> V
 
 /// The pace of the world: quick reboots, and etcd heartbeats that need not be waited for five minutes.
 #[must_use]
-pub fn pace() -> cluster::Settings {
+pub fn timing() -> cluster::Settings {
     let (reboot, etcd_period) = (Duration::from_secs(20), Duration::from_secs(30));
     cluster::Settings { reboot, etcd_period, ..cluster::Settings::default() }
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 
 use super::inject::workloads::{self, WorkloadFault};
-use super::scenario::{Scenario, WELL};
+use super::scenario::{SUCCESS, Scenario};
 use super::{Person, Simulation};
 use crate::apiserver::http::Inner;
 use crate::clock::sleep;
@@ -15,96 +15,100 @@ const BACK_OUT: Scenario = Scenario {
     ends: ("Failed", "DrainDeadline"),
     boots: 0,
     phases: &["Pending", "Cordoning", "Draining", "BackingOut", "Failed"],
-    ..WELL
+    ..SUCCESS
 };
 
 /// A drain that has its time.
-const PATIENT: Scenario = Scenario {
+const LONG_TIMEOUT: Scenario = Scenario {
     configure: |settings| settings.run.drain_timeout_seconds = 600,
     script: |sim| Box::pin(drain(sim)),
-    ..WELL
+    ..SUCCESS
 };
 
 /// Nights whose drain is hard.
 pub const DRAINS: &[Scenario] = &[
     Scenario {
         name: "slow-budgets",
-        prepare: |inner, now| all(inner, now, &[CROWD]),
-        script: |sim| Box::pin(slowly(sim)),
-        ..PATIENT
+        prepare: |inner, now| prepare_faults(inner, now, &[CROWD]),
+        script: |sim| Box::pin(slow_budgets(sim)),
+        ..LONG_TIMEOUT
     },
-    Scenario { name: "slow-successors", prepare: |inner, now| all(inner, now, &[CROWD]), ..PATIENT },
+    Scenario { name: "slow-successors", prepare: |inner, now| prepare_faults(inner, now, &[CROWD]), ..LONG_TIMEOUT },
     Scenario {
         name: "finalizer-taken-off",
-        prepare: |inner, now| all(inner, now, &[WorkloadFault::Finalizer(Some(20))]),
-        ..PATIENT
+        prepare: |inner, now| prepare_faults(inner, now, &[WorkloadFault::Finalizer(Some(20))]),
+        ..LONG_TIMEOUT
     },
     Scenario {
         name: "finalizer-that-stays",
-        prepare: |inner, now| all(inner, now, &[WorkloadFault::Finalizer(None)]),
+        prepare: |inner, now| prepare_faults(inner, now, &[WorkloadFault::Finalizer(None)]),
         script: |sim| Box::pin(drain(sim)),
         ..BACK_OUT
     },
     Scenario {
         name: "stuck-terminating",
-        prepare: |inner, now| all(inner, now, &[WorkloadFault::Stuck]),
+        prepare: |inner, now| prepare_faults(inner, now, &[WorkloadFault::Stuck]),
         script: |sim| Box::pin(drain(sim)),
         ..BACK_OUT
     },
-    Scenario { name: "switchover", prepare: |inner, now| all(inner, now, &[WorkloadFault::Primary(20)]), ..PATIENT },
+    Scenario {
+        name: "switchover",
+        prepare: |inner, now| prepare_faults(inner, now, &[WorkloadFault::Primary(20)]),
+        ..LONG_TIMEOUT
+    },
     Scenario {
         name: "same-name-elsewhere",
-        prepare: |inner, now| all(inner, now, &[WorkloadFault::Successors]),
-        ..PATIENT
+        prepare: |inner, now| prepare_faults(inner, now, &[WorkloadFault::Successors]),
+        ..LONG_TIMEOUT
     },
     Scenario {
         name: "webhook-refuses-twice",
-        prepare: |inner, now| all(inner, now, &[WorkloadFault::Webhook(Some(2))]),
-        ..PATIENT
+        prepare: |inner, now| prepare_faults(inner, now, &[WorkloadFault::Webhook(Some(2))]),
+        ..LONG_TIMEOUT
     },
     Scenario {
         name: "webhook-refuses-always",
-        prepare: |inner, now| all(inner, now, &[WorkloadFault::Webhook(None)]),
+        prepare: |inner, now| prepare_faults(inner, now, &[WorkloadFault::Webhook(None)]),
         script: |sim| Box::pin(drain(sim)),
         ..BACK_OUT
     },
     Scenario {
         name: "namespace-that-ends",
-        prepare: |inner, now| all(inner, now, &[WorkloadFault::EndingNamespace]),
-        script: |sim| Box::pin(leaving(sim)),
-        ..PATIENT
+        prepare: |inner, now| prepare_faults(inner, now, &[WorkloadFault::EndingNamespace]),
+        script: |sim| Box::pin(terminating_namespace(sim)),
+        ..LONG_TIMEOUT
     },
-    Scenario { name: "throttled", script: |sim| Box::pin(throttled(sim)), ..PATIENT },
-    Scenario { name: "lost-answers", script: |sim| Box::pin(lost_answers(sim)), ..PATIENT },
+    Scenario { name: "throttled", script: |sim| Box::pin(throttled(sim)), ..LONG_TIMEOUT },
+    Scenario { name: "lost-answers", script: |sim| Box::pin(lost_responses(sim)), ..LONG_TIMEOUT },
 ];
 
 const CROWD: WorkloadFault = WorkloadFault::Crowd { replicas: 6, start: 8 };
 
-fn all(inner: &mut Inner, now: Timestamp, list: &[WorkloadFault]) {
+fn prepare_faults(inner: &mut Inner, now: Timestamp, list: &[WorkloadFault]) {
     for fault in list {
         fault.prepare(inner, now);
     }
 }
 
 async fn drain(sim: &Simulation) {
-    Person::new(sim, "person").asks("reboot", "pod", false).await;
+    Person::new(sim, "person").request("reboot", "pod", false).await;
 }
 
-async fn slowly(sim: &Simulation) {
-    sim.with(|world, _, _| WorkloadFault::SlowBudgets(6).pace(world.settings()));
+async fn slow_budgets(sim: &Simulation) {
+    sim.with(|world, _, _| WorkloadFault::SlowBudgets(6).adjust_timing(world.settings()));
     drain(sim).await;
 }
 
-async fn leaving(sim: &Simulation) {
+async fn terminating_namespace(sim: &Simulation) {
     drain(sim).await;
     sim.until_phase(&["Draining"]).await;
-    sim.with(|_, inner, now| workloads::leave(inner, now));
+    sim.with(|_, inner, now| workloads::terminate_namespace(inner, now));
     sleep(Duration::from_secs(30)).await;
-    sim.with(|_, inner, now| workloads::relent(inner, now));
+    sim.with(|_, inner, now| workloads::clear(inner, now));
 }
 
 /// Every eviction meets this for so long from the beginning of the drain.
-async fn under(sim: &Simulation, chances: Chances, seconds: u64) {
+async fn drain_with_faults(sim: &Simulation, chances: Chances, seconds: u64) {
     sim.cluster.lock().faults.on_evictions(chances);
     drain(sim).await;
     sim.until_phase(&["Draining"]).await;
@@ -113,9 +117,9 @@ async fn under(sim: &Simulation, chances: Chances, seconds: u64) {
 }
 
 async fn throttled(sim: &Simulation) {
-    under(sim, Chances::of([(FaultKind::EvictionThrottled, 1000)]), 15).await;
+    drain_with_faults(sim, Chances::of([(FaultKind::EvictionThrottled, 1000)]), 15).await;
 }
 
-async fn lost_answers(sim: &Simulation) {
-    under(sim, Chances::of([(FaultKind::EvictionHangAfter, 1000)]), 60).await;
+async fn lost_responses(sim: &Simulation) {
+    drain_with_faults(sim, Chances::of([(FaultKind::EvictionHangAfter, 1000)]), 60).await;
 }

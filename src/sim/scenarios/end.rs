@@ -15,7 +15,7 @@ use crate::invariants::views::{boot_id, changes, is_cordoned};
 /// The end of a night.
 #[expect(clippy::struct_excessive_bools, reason = "independent properties that are only ever compared")]
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct End {
+pub struct FinalState {
     /// Phase of the record.
     pub phase: String,
     /// Its outcome.
@@ -29,7 +29,7 @@ pub struct End {
     /// Keys of our annotations on the target.
     pub annotations: BTreeSet<String>,
     /// Whether the target's present boot is marked as proven.
-    pub proven: bool,
+    pub verified: bool,
     /// Whether every other node is as it was.
     pub others_untouched: bool,
     /// uids of the pods that were evicted.
@@ -49,7 +49,7 @@ fn annotations(node: &Value) -> BTreeSet<String> {
     all.into_iter().flatten().map(|(key, _)| key.clone()).filter(|key| key.starts_with("maint.dev/")).collect()
 }
 
-impl End {
+impl FinalState {
     /// What the cluster shows at the end.
     pub(super) fn of(sim: &Simulation, history: &History) -> Self {
         let (record, inner) = (sim.record(), sim.cluster.lock());
@@ -72,7 +72,7 @@ impl End {
                 .is_some_and(|all| !all.is_empty()),
             unschedulable: is_cordoned(&node),
             annotations: annotations(&node),
-            proven: proven.is_some_and(|proven| object::text(&proven, "/bootID") == boot_id(&node)),
+            verified: proven.is_some_and(|proven| object::text(&proven, "/bootID") == boot_id(&node)),
             others_untouched: others
                 .map(|node| (is_cordoned(node), annotations(node)))
                 .all(|(cordoned, keys)| !cordoned && keys.is_empty()),
@@ -106,7 +106,7 @@ impl SimulationResult {
 
     /// The timeline, the final status and the injected events, as text.
     #[must_use]
-    pub fn story(&self) -> String {
+    pub fn details(&self) -> String {
         let status = self.record().and_then(|record| record.status).unwrap_or_default();
         let mut lines: Vec<String> = timeline_lines(&status).collect();
         lines.push(format!("{} {} {}", status.phase, status.outcome, status.message));

@@ -15,7 +15,7 @@ use super::kured::NODES;
 use super::{Person, REPLICAS, Simulation, TARGET, defaults};
 use crate::apiserver::ObjectKey;
 use crate::apiserver::http::Cut;
-use crate::apiserver::proxy::Cell;
+use crate::apiserver::proxy::KubeletPath;
 use crate::clock::sleep;
 use crate::cluster::fixture::LONGHORN_NAMESPACE;
 use crate::faults::FaultKind;
@@ -30,8 +30,8 @@ fn generator(sim: &Simulation) -> Random {
 }
 
 /// Draws at least `least` and less than `least + spread` seconds.
-fn seconds(random: &mut Random, least: u64, spread: u64) -> Duration {
-    Duration::from_secs(least + random.below(spread))
+fn seconds(random: &mut Random, min: u64, spread: u64) -> Duration {
+    Duration::from_secs(min + random.below(spread))
 }
 
 /// Injects the plan's events into a single-node scenario, then disables the request faults. Never returns.
@@ -45,7 +45,7 @@ pub(super) async fn run(sim: &Simulation) {
             sleep(seconds(random, 3, 35)).await;
             inject(sim, kind, random).await;
         }
-        while plan.havoc && clock.now() < end {
+        while plan.outages && clock.now() < end {
             sleep(seconds(random, 5, 60)).await;
             match random.below(4) {
                 0 => sim.cluster.lock().faults.stop(random.one_of(REPLICAS)),
@@ -62,7 +62,7 @@ pub(super) async fn run(sim: &Simulation) {
 /// Injects one event, and reverts it before returning.
 async fn inject(sim: &Simulation, kind: FaultKind, random: &mut Random) {
     let (client, server, node) = (random.one_of(REPLICAS), random.one_of([0, 1, 2]), random.one_of(NODES));
-    let lasts = seconds(random, 3, 40);
+    let duration = seconds(random, 3, 40);
     if kind == FaultKind::RebootsUnasked && sim.with(|world, _, _| world.is_down(TARGET)) {
         return;
     }
@@ -74,104 +74,104 @@ async fn inject(sim: &Simulation, kind: FaultKind, random: &mut Random) {
     match kind {
         FaultKind::KillReplica => sim.cluster.lock().faults.stop(client),
         FaultKind::FreezeReplica => sim.cluster.lock().faults.freeze(client),
-        FaultKind::CutServer => cut(sim, server, random.one_of(CUTS), lasts).await,
+        FaultKind::CutServer => cut(sim, server, random.one_of(CUTS), duration).await,
         FaultKind::DropWatches => sim.cluster.drop_watches(server),
-        FaultKind::UnreadyServer => during(lasts, |on| ready(sim, server, !on)).await,
-        FaultKind::StaleCache => during(lasts, |on| stand_still(sim, server, on)).await,
+        FaultKind::UnreadyServer => during(duration, |on| set_ready(sim, server, !on)).await,
+        FaultKind::StaleCache => during(duration, |on| freeze_cache(sim, server, on)).await,
         FaultKind::Compacted => {
             sim.with(|_, inner, _| inner.store.compact());
             sim.cluster.drop_watches(server);
         }
-        FaultKind::TunnelCut => cell(sim, (server, node), Cell::Cut, lasts).await,
-        FaultKind::TunnelKept => cell(sim, (server, node), Cell::CutLiveKept, lasts).await,
-        FaultKind::KubeletHangs => cell(sim, (server, node), Cell::Hang, lasts).await,
-        FaultKind::KubeletSick => cell(sim, (server, node), Cell::Unhealthy, lasts).await,
+        FaultKind::TunnelCut => break_path(sim, (server, node), KubeletPath::Cut, duration).await,
+        FaultKind::TunnelKept => break_path(sim, (server, node), KubeletPath::PooledOnly, duration).await,
+        FaultKind::KubeletHangs => break_path(sim, (server, node), KubeletPath::Hang, duration).await,
+        FaultKind::KubeletSick => break_path(sim, (server, node), KubeletPath::Unhealthy, duration).await,
         FaultKind::OtherNodeDown => {
             let other = random.one_of(["n2", "n3"]);
             sim.with(|world, inner, now| world.power_off(inner, other, now));
-            sleep(lasts + Duration::from_secs(50)).await;
+            sleep(duration + Duration::from_secs(50)).await;
             sim.with(|world, _, now| world.power_on(other, now));
         }
         FaultKind::RebootsUnasked => {
-            sim.with(|world, inner, now| world.reboot(inner, TARGET, defaults::pace().reboot, now));
+            sim.with(|world, inner, now| world.reboot(inner, TARGET, defaults::timing().reboot, now));
         }
-        FaultKind::Halts => halt(sim, lasts).await,
-        FaultKind::Holds => hold(sim, TARGET, lasts).await,
+        FaultKind::Halts => halt(sim, duration).await,
+        FaultKind::Holds => hold(sim, TARGET, duration).await,
         // The namespace is deleted only once, and its pod stays gone.
         FaultKind::EndingNamespace => {
-            sim.with(|_, inner, now| workloads::leave(inner, now));
-            sleep(lasts).await;
-            sim.with(|_, inner, now| workloads::relent(inner, now));
+            sim.with(|_, inner, now| workloads::terminate_namespace(inner, now));
+            sleep(duration).await;
+            sim.with(|_, inner, now| workloads::clear(inner, now));
         }
         FaultKind::BudgetZero => {
             let key = ObjectKey::new("policy", "poddisruptionbudgets", "default", "web");
-            during(lasts, |on| edit(&key, &|budget| set_max_unavailable(budget, i64::from(!on)))).await;
+            during(duration, |on| edit(&key, &|budget| set_max_unavailable(budget, i64::from(!on)))).await;
         }
         FaultKind::VolumeDegraded => {
             let key = ObjectKey::new("longhorn.io", "volumes", LONGHORN_NAMESPACE, "logs");
             let state = |on| json!(if on { "degraded" } else { "healthy" });
-            during(lasts, |on| edit(&key, &|volume| volume["status"]["robustness"] = state(on))).await;
+            during(duration, |on| edit(&key, &|volume| volume["status"]["robustness"] = state(on))).await;
         }
         FaultKind::AutoscalerInert => {
             let key = ObjectKey::new("autoscaling", "horizontalpodautoscalers", "kube-system", "coredns");
             let active = |on| json!(if on { "False" } else { "True" });
-            during(lasts, |on| edit(&key, &|scaler| scaler["status"]["conditions"][1]["status"] = active(on))).await;
+            during(duration, |on| edit(&key, &|scaler| scaler["status"]["conditions"][1]["status"] = active(on))).await;
         }
         _ => {}
     }
 }
 
 /// Switches a fault on, waits, and switches it off.
-async fn during(lasts: Duration, switch: impl Fn(bool)) {
+async fn during(duration: Duration, switch: impl Fn(bool)) {
     switch(true);
-    sleep(lasts).await;
+    sleep(duration).await;
     switch(false);
 }
 
-async fn cut(sim: &Simulation, server: usize, how: Cut, lasts: Duration) {
-    during(lasts, |on| sim.cluster.cut(server, if on { how } else { Cut::No })).await;
+async fn cut(sim: &Simulation, server: usize, how: Cut, duration: Duration) {
+    during(duration, |on| sim.cluster.cut(server, if on { how } else { Cut::No })).await;
 }
 
-fn ready(sim: &Simulation, server: usize, is_so: bool) {
+fn set_ready(sim: &Simulation, server: usize, ready: bool) {
     if let Some(server) = sim.cluster.lock().servers.get_mut(server) {
-        server.ready = is_so;
+        server.ready = ready;
     }
 }
 
-fn stand_still(sim: &Simulation, server: usize, still: bool) {
+fn freeze_cache(sim: &Simulation, server: usize, frozen: bool) {
     let mut inner = sim.cluster.lock();
-    let revision = still.then(|| inner.store.revision());
+    let revision = frozen.then(|| inner.store.revision());
     if let Some(server) = inner.servers.get_mut(server) {
         server.cached_at = revision;
     }
     inner.store.wake_all();
 }
 
-async fn cell(sim: &Simulation, (server, node): (usize, &str), cell: Cell, lasts: Duration) {
-    let pair = (server, node.to_owned());
-    sim.with(|_, inner, _| inner.cells.insert(pair.clone(), cell));
-    sleep(lasts).await;
-    sim.with(|_, inner, _| inner.cells.remove(&pair));
+async fn break_path(sim: &Simulation, (server, node): (usize, &str), cell: KubeletPath, duration: Duration) {
+    let path = (server, node.to_owned());
+    sim.with(|_, inner, _| inner.paths.insert(path.clone(), cell));
+    sleep(duration).await;
+    sim.with(|_, inner, _| inner.paths.remove(&path));
 }
 
-fn set_max_unavailable(budget: &mut Value, most: i64) {
+fn set_max_unavailable(budget: &mut Value, limit: i64) {
     let generation = budget["metadata"]["generation"].as_i64().unwrap_or(1);
     budget["metadata"]["generation"] = json!(generation + 1);
-    budget["spec"]["maxUnavailable"] = json!(most);
+    budget["spec"]["maxUnavailable"] = json!(limit);
 }
 
-async fn halt(sim: &Simulation, lasts: Duration) {
+async fn halt(sim: &Simulation, duration: Duration) {
     let person = Person::new(sim, "person");
-    person.halts(true).await;
-    sleep(lasts).await;
-    person.halts(false).await;
+    person.set_halt(true).await;
+    sleep(duration).await;
+    person.set_halt(false).await;
 }
 
-async fn hold(sim: &Simulation, node: &str, lasts: Duration) {
+async fn hold(sim: &Simulation, node: &str, duration: Duration) {
     let person = Person::new(sim, "person");
-    person.holds_node(node, true).await;
-    sleep(lasts).await;
-    person.holds_node(node, false).await;
+    person.set_node_hold(node, true).await;
+    sleep(duration).await;
+    person.set_node_hold(node, false).await;
 }
 
 pub(super) fn kill_replicas(sim: &Simulation) {

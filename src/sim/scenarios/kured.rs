@@ -17,10 +17,10 @@ use serde_json::Value;
 
 pub use chaos::Chaos;
 pub(crate) use defaults::hold_lock;
-pub use end::{KuredEnd, KuredResult, Run, has_lock_of_ours};
+pub use end::{KuredEnd, KuredResult, Run, has_maint_lock};
 pub use scenario::{SCENARIOS, Scenario};
 
-use super::doors::Doors;
+use super::query_service::QueryService;
 use super::{Plan, Setup, Simulation, Transport};
 use crate::apiserver::http::Inner;
 use crate::apiserver::{ObjectKey, object};
@@ -38,7 +38,7 @@ pub const KUREDS: [&str; 3] = ["kured-n1", "kured-n2", "kured-n3"];
 /// A night that is not at rest by then has failed.
 const LIMIT: Duration = Duration::from_secs(2 * 3600);
 /// How often it is looked whether the night is over.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Somebody who wipes the lock.
 pub(super) const GITOPS: &str = "gitops";
@@ -47,17 +47,17 @@ pub(super) const GITOPS: &str = "gitops";
 fn setup<'a>(
     plan: &Plan,
     flags: Flags,
-    wants: &'a [&'static str],
+    sentinels: &'a [&'static str],
     prepare: impl FnOnce(&mut Inner, Timestamp) + 'a,
 ) -> Setup<'a> {
     let (seed, daemon_set) = (plan.seed, defaults::daemon_set(&flags));
     let mut setup = Setup::new(plan, defaults::settings(), move |inner, now| {
         super::defaults::healthy(inner, seed, now);
-        super::defaults::prove(inner, &NODES, now);
+        super::defaults::mark_verified(inner, &NODES, now);
         inner.store.seed(daemon_set, now);
         prepare(inner, now);
     });
-    setup.kured = Some((flags, wants));
+    setup.kured = Some((flags, sentinels));
     setup.timing.limit = LIMIT;
     setup
 }
@@ -67,7 +67,7 @@ pub struct KuredSimulation {
     /// The simulation.
     pub base: Arc<Simulation>,
     /// The kureds.
-    pub kureds: Arc<Kureds<Doors>>,
+    pub kureds: Arc<Kureds<QueryService>>,
     /// kured's `--concurrency`.
     pub(super) concurrency: usize,
 }
@@ -85,7 +85,7 @@ impl KuredSimulation {
     async fn settle_after(&self, script: impl Future<Output = ()>) {
         script.await;
         while !self.is_at_rest() {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
@@ -117,7 +117,7 @@ impl KuredSimulation {
 
     /// Whether kured's lock names a node.
     #[must_use]
-    pub fn names(&self, node: &str) -> bool {
+    pub fn lock_names(&self, node: &str) -> bool {
         self.lock().is_some_and(|text| text.contains(&format!("\"nodeID\":\"{node}\"")))
     }
 
@@ -141,8 +141,8 @@ impl KuredSimulation {
     }
 
     /// Waits until something is so. A night that never gets there ends at its limit, and is not at rest.
-    pub async fn until(&self, mut holds: impl FnMut(&Self) -> bool) {
-        while !holds(self) {
+    pub async fn until(&self, mut condition: impl FnMut(&Self) -> bool) {
+        while !condition(self) {
             sleep(Duration::from_millis(100)).await;
         }
     }

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use maint_core::api::record::{Maintenance, MaintenanceSpec, Word};
+use maint_core::api::record::{Maintenance, MaintenanceSpec, OperatorCommand};
 use maint_core::api::{Time, Trigger};
-use maint_engine::execute::{Calls as _, Form, WriteError};
+use maint_engine::execute::{BodyFormat, Calls as _, WriteError};
 use maint_engine::request::{Field, Requests};
 use maint_engine::runtime::Clock;
 use serde_json::{Value, json};
@@ -30,31 +30,31 @@ impl<'a> Person<'a> {
     pub fn new(sim: &'a Simulation, name: &'static str) -> Self {
         let clock = Clock::simulated(sim.cluster.clock().now());
         let calls = sim.calls(name, vec![2, 1, 0], &clock);
-        let requests = Requests::through(calls.clone(), clock, sim.settings.namespace.clone());
+        let requests = Requests::with_calls(calls.clone(), clock, sim.settings.namespace.clone());
         Self { sim, requests, calls, name }
     }
 
-    fn word(&self) -> Word {
+    fn command(&self) -> OperatorCommand {
         let at = Time::from(self.sim.cluster.clock().now());
-        Word { by: self.name.to_owned(), at, ..Word::default() }
+        OperatorCommand { by: self.name.to_owned(), at, ..OperatorCommand::default() }
     }
 
     /// Makes the record.
-    pub async fn asks(&self, scope: &str, action: &str, command_waits: bool) {
-        self.makes((RECORD, TARGET), Trigger::Manual, scope, action, command_waits).await;
+    pub async fn request(&self, scope: &str, action: &str, command_waits: bool) {
+        self.create_request((RECORD, TARGET), Trigger::Manual, scope, action, command_waits).await;
     }
 
     /// Asks for another node's reboot by a pod.
-    pub async fn asks_for(&self, record: &str, node: &str) {
-        self.makes((record, node), Trigger::Manual, "reboot", "pod", false).await;
+    pub async fn request_reboot(&self, record: &str, node: &str) {
+        self.create_request((record, node), Trigger::Manual, "reboot", "pod", false).await;
     }
 
     /// Makes the record as something unattended does.
-    pub async fn wishes(&self, scope: &str, action: &str) {
-        self.makes((RECORD, TARGET), Trigger::Unattended, scope, action, false).await;
+    pub async fn request_unattended(&self, scope: &str, action: &str) {
+        self.create_request((RECORD, TARGET), Trigger::Unattended, scope, action, false).await;
     }
 
-    pub(super) async fn makes(
+    pub(super) async fn create_request(
         &self,
         (name, node): (&str, &str),
         trigger: Trigger,
@@ -73,11 +73,11 @@ impl<'a> Person<'a> {
             start_timeout_seconds: Some(3600),
             ..MaintenanceSpec::default()
         };
-        self.creates(&Maintenance::new(name, spec)).await;
+        self.create(&Maintenance::new(name, spec)).await;
     }
 
     /// Creates a record; one of that name is as good.
-    pub(crate) async fn creates(&self, record: &Maintenance) {
+    pub(crate) async fn create(&self, record: &Maintenance) {
         loop {
             match self.requests.create(record).await {
                 Ok(_) | Err(WriteError::Conflict(_)) => return,
@@ -87,14 +87,14 @@ impl<'a> Person<'a> {
     }
 
     /// Says a word in the record, until it is heard.
-    pub async fn says(&self, field: Field) {
-        self.says_in(RECORD, field, false).await;
+    pub async fn send(&self, field: Field) {
+        self.send_to(RECORD, field, false).await;
     }
 
     /// The same in any record, with `--accept` or without, unless it is gone.
-    pub async fn says_in(&self, record: &str, field: Field, accept: bool) {
-        let word = Word { accept, ..self.word() };
-        while self.requests.say(record, field, &word, None).await.is_err()
+    pub async fn send_to(&self, record: &str, field: Field, accept: bool) {
+        let command = OperatorCommand { accept, ..self.command() };
+        while self.requests.send_command(record, field, &command, None).await.is_err()
             && self.sim.object(&record_key(record)).is_some()
         {
             sleep(Duration::from_secs(1)).await;
@@ -102,10 +102,10 @@ impl<'a> Person<'a> {
     }
 
     /// As `kubectl cordon` does it, or `uncordon`: nothing is written where it is so already.
-    pub async fn cordons(&self, node: &str, on: bool) {
+    pub async fn set_cordon(&self, node: &str, on: bool) {
         let path = format!("/api/v1/nodes/{node}?fieldManager=kubectl-cordon");
         let body = json!({"spec": {"unschedulable": on.then_some(true)}});
-        while self.calls.call(http::Method::PATCH, &path, Form::Merge, body.clone()).await.is_err() {
+        while self.calls.call(http::Method::PATCH, &path, BodyFormat::Merge, body.clone()).await.is_err() {
             sleep(Duration::from_secs(1)).await;
         }
     }
@@ -122,12 +122,12 @@ impl<'a> Person<'a> {
     }
 
     /// Tries `kubectl delete` on a path, once; whether that worked.
-    pub async fn deletes(&self, path: &str) -> bool {
-        self.calls.call(http::Method::DELETE, path, Form::Json, json!({})).await.is_ok()
+    pub async fn delete(&self, path: &str) -> bool {
+        self.calls.call(http::Method::DELETE, path, BodyFormat::Json, json!({})).await.is_ok()
     }
 
     /// Halts everything, or ends the halt.
-    pub async fn halts(&self, on: bool) {
+    pub async fn set_halt(&self, on: bool) {
         let since = Time::from(self.sim.cluster.clock().now());
         let halt = json!({"by": self.name, "reason": "wait", "since": since});
         while self.requests.halt(on.then_some(&halt)).await.is_err() {
@@ -136,12 +136,12 @@ impl<'a> Person<'a> {
     }
 
     /// Holds the node, or releases it.
-    pub async fn holds(&self, on: bool) {
-        self.holds_node(TARGET, on).await;
+    pub async fn set_hold(&self, on: bool) {
+        self.set_node_hold(TARGET, on).await;
     }
 
     /// The same for any node.
-    pub async fn holds_node(&self, node: &str, on: bool) {
+    pub async fn set_node_hold(&self, node: &str, on: bool) {
         let since = Time::from(self.sim.cluster.clock().now());
         let hold = json!({"by": self.name, "reason": "mine", "since": since});
         while self.requests.hold(node, on.then_some(&hold)).await.is_err() {
@@ -150,7 +150,7 @@ impl<'a> Person<'a> {
     }
 
     /// Waits for a valid go, claims the command by compare-and-swap, and says whether it was ours to run.
-    pub async fn claims(&self) -> bool {
+    pub async fn claim(&self) -> bool {
         loop {
             sleep(Duration::from_millis(700)).await;
             let Some(record) = self.sim.record() else { return false };
@@ -168,15 +168,15 @@ impl<'a> Person<'a> {
             }
             let version = record.metadata.resource_version.as_deref();
             // Where somebody wrote in between, it looks again.
-            if self.requests.say(RECORD, Field::Claimed, &self.word(), version).await.is_ok() {
+            if self.requests.send_command(RECORD, Field::Claimed, &self.command(), version).await.is_ok() {
                 return true;
             }
         }
     }
 
     /// The node goes down and comes back.
-    pub fn reboots(&self) {
-        let down = super::defaults::pace().reboot;
+    pub fn reboot(&self) {
+        let down = super::defaults::timing().reboot;
         self.sim.with(|world, inner, now| world.reboot(inner, TARGET, down, now));
     }
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 use jiff::Timestamp;
 use maint_core::api::record::OutboxEntry;
 use maint_core::report::delivery::Attempt;
-use maint_engine::deliver::{Letter, Post, redacted};
-use maint_engine::drive::{Records, Wishes};
+use maint_engine::controller::{RebootRequests, Records};
 use maint_engine::execute::Fenced;
-use maint_engine::lead::{LeadError, LeaseStore};
+use maint_engine::leader::{ElectionError, LeaseStore};
+use maint_engine::notify::{Notification, NotificationSender, redacted};
 use maint_engine::ports::Observe;
 use maint_engine::runtime::{Env, TaskOwner};
 use maint_engine::serve::{Health, Replica, ReplicaEnd};
@@ -17,7 +17,7 @@ use secrecy::SecretString;
 use tokio::task::JoinHandle;
 
 use super::transport::{self, Connection};
-use super::{Simulation, Transport, seats};
+use super::{Simulation, Transport, replica_pods};
 use crate::clock::sleep;
 use crate::random::{FNV_OFFSET, fnv1a};
 
@@ -33,16 +33,16 @@ pub(super) const SECRET: &str = "w9QmXy2LkP";
 
 /// What was delivered, in order: ids and kinds of messages.
 #[derive(Debug, Clone, Default)]
-pub struct Mailbag(Arc<Mutex<Mail>>);
+pub struct FakeReceiver(Arc<Mutex<ReceiverState>>);
 
 #[derive(Debug, Default)]
-struct Mail {
+struct ReceiverState {
     delivered: Vec<OutboxEntry>,
-    away: bool,
+    down: bool,
     refused: u64,
 }
 
-impl Mailbag {
+impl FakeReceiver {
     /// The kinds, in the order in which their ids first came; a second delivery of one id counts once.
     #[must_use]
     pub fn kinds(&self) -> Vec<String> {
@@ -53,13 +53,13 @@ impl Mailbag {
 
     /// All that was delivered, also what came twice: ids and texts.
     #[must_use]
-    pub fn letters(&self) -> Vec<(String, String)> {
+    pub fn notifications(&self) -> Vec<(String, String)> {
         self.lock().delivered.iter().map(|one| (one.id.clone(), one.text.clone())).collect()
     }
 
     /// The receiver goes away, or comes back.
-    pub fn set_away(&self, away: bool) {
-        self.lock().away = away;
+    pub fn set_down(&self, down: bool) {
+        self.lock().down = down;
     }
 
     /// How often a delivery found the receiver away.
@@ -68,25 +68,25 @@ impl Mailbag {
         self.lock().refused
     }
 
-    fn lock(&self) -> MutexGuard<'_, Mail> {
+    fn lock(&self) -> MutexGuard<'_, ReceiverState> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
-impl Post for Mailbag {
+impl NotificationSender for FakeReceiver {
     fn name(&self) -> &'static str {
         "mail"
     }
 
-    async fn post(&self, letter: &Letter, _: Timestamp) -> Attempt {
+    async fn post(&self, notification: &Notification, _: Timestamp) -> Attempt {
         let mut mail = self.lock();
-        if mail.away {
+        if mail.down {
             mail.refused += 1;
             // As the real one tells of a connection that failed.
             let error = redacted(format!("{ADDRESS}: connection refused"), &SecretString::from(ADDRESS), None);
-            return Attempt::Later { retry_after_seconds: None, error };
+            return Attempt::Retry { retry_after_seconds: None, error };
         }
-        mail.delivered.push(letter.entry.clone());
+        mail.delivered.push(notification.entry.clone());
         Attempt::Delivered
     }
 }
@@ -96,10 +96,10 @@ fn start(
     sim: &Simulation,
     name: &'static str,
     node: Option<String>,
-    life: u64,
+    incarnation: u64,
 ) -> (TaskOwner, impl Future<Output = Option<ReplicaEnd>> + use<>) {
     let cluster = &sim.cluster;
-    let seed = fnv1a(fnv1a(FNV_OFFSET, name.as_bytes()), &(sim.plan.seed ^ (life << 32)).to_be_bytes());
+    let seed = fnv1a(fnv1a(FNV_OFFSET, name.as_bytes()), &(sim.plan.seed ^ (incarnation << 32)).to_be_bytes());
     let (env, owner) = Env::simulated(cluster.clock().now(), seed);
     // Each replica begins with another way.
     let count = cluster.lock().servers.len();
@@ -120,16 +120,16 @@ fn run<O, F, R, L>(
     env: &Env,
     (name, node): (&'static str, Option<String>),
     connection: Connection<O, F, R, L>,
-) -> JoinHandle<Option<Result<ReplicaEnd, LeadError>>>
+) -> JoinHandle<Option<Result<ReplicaEnd, ElectionError>>>
 where
     O: Observe + 'static,
     F: Fenced + 'static,
-    R: Records + Wishes + 'static,
+    R: Records + RebootRequests + 'static,
     L: LeaseStore,
 {
     let replica = Replica {
         env: env.clone(),
-        settings: sim.configured(),
+        settings: sim.current_settings(),
         ports: Arc::new(connection.ports),
         lease: connection.lease,
         reports: Some(connection.reports),
@@ -148,11 +148,11 @@ where
 /// stops goes on after a while.
 pub(super) async fn supervise(sim: Arc<Simulation>, name: &'static str) {
     let stop = sim.cluster.lock().faults.stop_signal(name);
-    for life in 0.. {
-        let node = seats::take(&sim, name).await;
-        let (owner, running) = start(&sim, name, node, life);
+    for incarnation in 0.. {
+        let node = replica_pods::wait_until_running(&sim, name).await;
+        let (owner, running) = start(&sim, name, node, incarnation);
         let pause = owner.pause();
-        let paused = sim.cluster.lock().faults.freezes(name, pause.clone());
+        let paused = sim.cluster.lock().faults.register_pause(name, pause.clone());
         tokio::pin!(running);
         loop {
             tokio::select! {
@@ -161,7 +161,7 @@ pub(super) async fn supervise(sim: Arc<Simulation>, name: &'static str) {
                     tracing::info!(name, "killed");
                     break;
                 }
-                () = seats::lost(&sim, name) => {
+                () = replica_pods::wait_until_stopped(&sim, name) => {
                     tracing::info!(name, "its pod is gone");
                     break;
                 }

@@ -20,7 +20,7 @@ use serde_json::Value;
 
 pub(super) use duty::RESTART;
 pub use end::{RoundEnd, RoundResult};
-pub use shape::{Shape, Wish};
+pub use shape::{RequestMethod, Shape};
 
 use super::{Plan, Setup, Simulation, Transport, inject, replica};
 use crate::apiserver::{ObjectKey, object};
@@ -34,30 +34,35 @@ const LIMIT: Duration = Duration::from_secs(3600);
 /// Twice the default duration of the Lease.
 const TWO_LEASES: Duration = Duration::from_secs(60);
 /// How often people look.
-pub(super) const LOOK: Duration = Duration::from_secs(3);
+pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(3);
 
 /// Plays one round. Needs a tokio runtime of one thread whose time is paused.
 pub async fn simulate(transport: Transport, shape: &Shape, plan: &Plan) -> RoundResult {
-    let people = async |sim: &Simulation| {
-        let mut duty = duty::Duty::begin(sim, shape);
+    let script = async |sim: &Simulation| {
+        let mut duty = duty::OnCall::start(sim, shape);
         tokio::select! {
             biased;
             () = inject::round::run(sim, shape) => {}
-            never = duty.works() => match never {},
+            never = duty.work() => match never {},
         }
-        duty.mends().await;
+        duty.recover().await;
         let_replicas_thaw(sim).await;
     };
-    live(transport, shape, plan, people).await
+    run_with_script(transport, shape, plan, script).await
 }
 
 /// World and service live until the people are done.
-async fn live(transport: Transport, shape: &Shape, plan: &Plan, people: impl AsyncFnOnce(&Simulation)) -> RoundResult {
+async fn run_with_script(
+    transport: Transport,
+    shape: &Shape,
+    plan: &Plan,
+    script: impl AsyncFnOnce(&Simulation),
+) -> RoundResult {
     let mut setup = Setup::new(plan, shape.settings(), |inner, now| shape.prepare(inner, plan.seed, now));
     setup.world = Box::new(|inner, now| shape.world(inner, plan.seed, now));
     (setup.timing.warm_up, setup.timing.limit) = (WARM_UP, LIMIT);
     let sim = Simulation::new(transport, setup, plan);
-    sim.run(async { people(&sim).await }, |history| RoundEnd::of(&sim, shape, history)).await
+    sim.run(async { script(&sim).await }, |history| RoundEnd::of(&sim, shape, history)).await
 }
 
 /// All may be done while the last trouble still holds both replicas frozen. Somebody has to lead two durations of the Lease
@@ -84,7 +89,7 @@ pub(super) fn node_of(record: &Value) -> &str {
 }
 
 /// The first node that is wanted and that no run has succeeded for.
-fn next_wanted(shape: &Shape, records: &[Arc<Value>]) -> Option<&'static str> {
+fn next_requested(shape: &Shape, records: &[Arc<Value>]) -> Option<&'static str> {
     let done = |node: &str| records.iter().any(|record| node_of(record) == node && phase(record) == "Succeeded");
-    shape.wanted.iter().copied().find(|node| !done(node))
+    shape.requested.iter().copied().find(|node| !done(node))
 }

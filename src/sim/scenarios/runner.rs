@@ -9,10 +9,10 @@ use jiff::{SignedDuration, Timestamp};
 use maint_core::config::Settings;
 use serde_json::Value;
 
-use super::doors::Doors;
 use super::inject::workloads;
 use super::kured::{KUREDS, NODES};
-use super::{End, Mailbag, Plan, REPLICAS, Transport, begin, defaults, replica, seats};
+use super::query_service::QueryService;
+use super::{FakeReceiver, FinalState, Plan, REPLICAS, Transport, defaults, replica, replica_pods, start_time};
 use crate::apiserver::ObjectKey;
 use crate::apiserver::http::{Cluster, Inner};
 use crate::clock::{Clock, sleep};
@@ -49,7 +49,7 @@ pub struct Setup<'a> {
     /// Creates the controllers and kubelets for those objects.
     pub world: Hook<'a, World>,
     /// The nodes that the replicas' pods start on. `None` runs the replicas outside the cluster.
-    pub seats: Option<[&'static str; 2]>,
+    pub replica_nodes: Option<[&'static str; 2]>,
     /// kured's flags and the nodes whose sentinel exists from the start. `None` runs without kured.
     pub kured: Option<(Flags, &'a [&'static str])>,
     /// Warm-up and limits.
@@ -59,16 +59,16 @@ pub struct Setup<'a> {
 impl<'a> Setup<'a> {
     /// The defaults: no kured, replicas outside the cluster, and a limit of 30 minutes.
     pub(super) fn new(plan: &Plan, settings: Settings, prepare: impl FnOnce(&mut Inner, Timestamp) + 'a) -> Self {
-        let (seed, mut pace) = (plan.seed, defaults::pace());
+        let (seed, mut timing) = (plan.seed, defaults::timing());
         for fault in &plan.workload_faults {
-            fault.pace(&mut pace);
+            fault.adjust_timing(&mut timing);
         }
         Self {
             settings,
-            begin: begin(),
+            begin: start_time(),
             prepare: Box::new(prepare),
-            world: Box::new(move |inner, now| World::new(seed, pace, &inner.store, now)),
-            seats: None,
+            world: Box::new(move |inner, now| World::new(seed, timing, &inner.store, now)),
+            replica_nodes: None,
             kured: None,
             timing: Timing {
                 warm_up: Duration::from_secs(20),
@@ -81,7 +81,7 @@ impl<'a> Setup<'a> {
 
 /// The result of a simulation. `E` is the family's view of the final state.
 #[derive(Debug)]
-pub struct SimulationResult<E = End> {
+pub struct SimulationResult<E = FinalState> {
     /// The final state.
     pub end: E,
     /// Whether the script finished within the time limit.
@@ -135,15 +135,15 @@ pub struct Simulation {
     /// What a person has made of them, for processes that start from now on.
     pub(super) edited: Mutex<Option<Arc<Settings>>>,
     /// What was delivered.
-    pub mail: Mailbag,
+    pub mail: FakeReceiver,
     /// Whether the replicas run in pods of the cluster.
-    pub seated: bool,
+    pub in_cluster: bool,
     /// The plan.
     pub plan: Plan,
     /// Where kured asks; none where nobody asks.
-    pub doors: Option<Doors>,
+    pub doors: Option<QueryService>,
     /// The fake kured of each node, if the setup has kured.
-    pub(super) kureds: Option<Arc<Kureds<Doors>>>,
+    pub(super) kureds: Option<Arc<Kureds<QueryService>>>,
     /// The injected events, in order.
     injected: Mutex<Vec<(Timestamp, FaultKind)>>,
     timing: Timing,
@@ -159,15 +159,15 @@ impl Simulation {
             for fault in &plan.workload_faults {
                 fault.prepare(&mut inner, now);
             }
-            for (name, node) in REPLICAS.iter().zip(setup.seats.into_iter().flatten()) {
-                inner.store.seed(seats::pod(name, Some(node)), now);
+            for (name, node) in REPLICAS.iter().zip(setup.replica_nodes.into_iter().flatten()) {
+                inner.store.seed(replica_pods::pod(name, Some(node)), now);
             }
             Arc::new(Mutex::new((setup.world)(&mut inner, now)))
         };
-        let kured = setup.kured.map(|(flags, wants)| {
-            let doors = Doors::new(Arc::clone(&cluster), plan.seed);
+        let kured = setup.kured.map(|(flags, sentinels)| {
+            let doors = QueryService::new(Arc::clone(&cluster), plan.seed);
             let kureds = Kureds::new(Arc::clone(&cluster), Arc::clone(&world), &NODES, flags, doors.clone(), plan.seed);
-            for node in wants {
+            for node in sentinels {
                 kureds.require(node, true);
             }
             (doors, kureds)
@@ -180,8 +180,8 @@ impl Simulation {
             decoded: Arc::default(),
             settings: Arc::new(setup.settings),
             edited: Mutex::default(),
-            mail: Mailbag::default(),
-            seated: setup.seats.is_some(),
+            mail: FakeReceiver::default(),
+            in_cluster: setup.replica_nodes.is_some(),
             plan: plan.clone(),
             doors,
             kureds,
@@ -251,9 +251,9 @@ impl Simulation {
         end: impl FnOnce(&History) -> E,
     ) -> SimulationResult<E> {
         let steps = self.cluster.lock().trace.take();
-        let history = History { initial: baseline.objects, steps, mail: self.mail.letters() };
+        let history = History { initial: baseline.objects, steps, notifications: self.mail.notifications() };
         let rules = Rules {
-            kured_asks: self.kureds.is_some(),
+            kured_queries: self.kureds.is_some(),
             notice: self.timing.notice,
             secrets: vec![replica::SECRET.to_owned()],
             ..Rules::of(&self.settings, baseline.at)
@@ -267,7 +267,7 @@ impl Simulation {
             writes: REPLICAS.map(|name| (name.to_owned(), inner.faults.writes(name))).into(),
             hash: inner.trace.hash(),
             hits: inner.faults.hits().clone(),
-            kinds: workloads::met(&self.plan.workload_faults, &history, inner.faults.kinds()),
+            kinds: workloads::count_hits(&self.plan.workload_faults, &history, inner.faults.kinds()),
             seconds: self.cluster.clock().now().duration_since(baseline.at).as_secs(),
             history,
             decoded: self.decoded.count(),
@@ -280,12 +280,12 @@ impl Simulation {
         let now = self.cluster.clock().now();
         self.injected.lock().unwrap_or_else(PoisonError::into_inner).push((now, kind));
         if took_effect {
-            self.cluster.lock().happened(kind);
+            self.cluster.lock().count_fault(kind);
         }
     }
 
     /// The settings that a process reads which starts now.
-    pub(super) fn configured(&self) -> Arc<Settings> {
+    pub(super) fn current_settings(&self) -> Arc<Settings> {
         Arc::clone(self.edited.lock().unwrap_or_else(PoisonError::into_inner).as_ref().unwrap_or(&self.settings))
     }
 
@@ -295,13 +295,13 @@ impl Simulation {
         let mut world = self.world.lock().unwrap_or_else(PoisonError::into_inner);
         let (mut inner, now) = (self.cluster.lock(), self.cluster.clock().now());
         let (revision, steps) = (inner.store.revision(), inner.trace.steps().len());
-        let came = act(&mut world, &mut inner, now);
+        let result = act(&mut world, &mut inner, now);
         if inner.store.revision() != revision && inner.trace.steps().len() == steps {
             let mut step = Step::act("outside", now);
             step.changes = inner.store.changes_after(revision).unwrap_or_default();
             inner.trace.push(step);
         }
-        came
+        result
     }
 
     /// An object as it is now.

@@ -11,11 +11,13 @@ use maint_engine::request::Field;
 use serde_json::{Value, json};
 
 use super::kured::record_key;
-use super::{End, Person, Plan, RECORD, Setup, Simulation, SimulationResult, TARGET, Transport, defaults, inject};
+use super::{
+    FinalState, Person, Plan, RECORD, Setup, Simulation, SimulationResult, TARGET, Transport, defaults, inject,
+};
 use crate::apiserver::http::Inner;
 use crate::apiserver::object;
 use crate::apiserver::object::At as _;
-use crate::apiserver::proxy::Cell;
+use crate::apiserver::proxy::KubeletPath;
 use crate::clock::sleep;
 
 pub(crate) type Script = for<'a> fn(&'a Simulation) -> Pin<Box<dyn Future<Output = ()> + 'a>>;
@@ -27,7 +29,7 @@ pub struct Scenario {
     /// Changes the cluster before the night begins.
     pub prepare: fn(&mut Inner, Timestamp),
     /// The nodes that the replicas' pods begin on; none where they run outside the cluster.
-    pub seats: Option<[&'static str; 2]>,
+    pub replica_nodes: Option<[&'static str; 2]>,
     /// Changes the settings.
     pub configure: fn(&mut Settings),
     /// What people and the outside do.
@@ -66,7 +68,7 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
         defaults::healthy(inner, plan.seed, now);
         (scenario.prepare)(inner, now);
     });
-    setup.seats = scenario.seats;
+    setup.replica_nodes = scenario.replica_nodes;
     if plan.events.is_empty() {
         setup.timing.notice = SignedDuration::ZERO;
     }
@@ -74,7 +76,7 @@ pub async fn simulate(transport: Transport, scenario: &Scenario, plan: &Plan) ->
     let script = async {
         futures_util::future::select(pin!(inject::run(&sim)), pin!(scenario.run_script(&sim))).await;
     };
-    sim.run(script, |history| End::of(&sim, history)).await
+    sim.run(script, |history| FinalState::of(&sim, history)).await
 }
 
 impl Simulation {
@@ -95,14 +97,14 @@ impl Simulation {
         })
     }
 
-    fn is_over(&self) -> bool {
+    fn is_finished(&self) -> bool {
         matches!(self.phase().as_str(), "Succeeded" | "Failed" | "Cancelled")
     }
 
     /// Waits until something is so, or the run is over. It looks often, so that what follows comes at the same point
     /// of a run.
-    pub async fn until(&self, mut holds: impl FnMut(&Self) -> bool) {
-        while !holds(self) && !self.is_over() {
+    pub async fn until(&self, mut condition: impl FnMut(&Self) -> bool) {
+        while !condition(self) && !self.is_finished() {
             sleep(Duration::from_millis(250)).await;
         }
     }
@@ -118,8 +120,8 @@ impl Simulation {
         let Some(record) = self.object(&record_key(RECORD)) else { return false };
         let list = |pointer: &str| record.at(pointer).and_then(Value::as_array).map_or(&[][..], Vec::as_slice);
         let outbox = list("/status/outbox");
-        let told = !outbox.is_empty() && outbox.iter().all(|entry| entry.at("/deliveredTo/0").is_some());
-        told && list("/metadata/finalizers").is_empty() && self.is_over()
+        let notified = !outbox.is_empty() && outbox.iter().all(|entry| entry.at("/deliveredTo/0").is_some());
+        notified && list("/metadata/finalizers").is_empty() && self.is_finished()
     }
 }
 
@@ -127,10 +129,10 @@ impl Simulation {
 const ALL: &[&str] =
     &["Pending", "Cordoning", "Draining", "Acting", "Returning", "Verifying", "Uncordoning", "Settling", "Succeeded"];
 
-pub(crate) const WELL: Scenario = Scenario {
+pub(crate) const SUCCESS: Scenario = Scenario {
     name: "",
     prepare: |_, _| {},
-    seats: None,
+    replica_nodes: None,
     configure: |_| {},
     script: |_| Box::pin(async {}),
     ends: ("Succeeded", "Proven"),
@@ -148,28 +150,33 @@ pub const SCENARIOS: &[Scenario] = &[
         boots: 0,
         evicts: false,
         phases: &["Pending", "Cordoning", "Acting", "Returning", "Verifying", "Uncordoning", "Settling", "Succeeded"],
-        ..WELL
+        ..SUCCESS
     },
-    Scenario { name: "drain", script: |sim| Box::pin(drain(sim)), ..WELL },
+    Scenario { name: "drain", script: |sim| Box::pin(drain(sim)), ..SUCCESS },
     // The first replica leads, and its own pod is on the target.
-    Scenario { name: "leader-on-target", seats: Some([TARGET, "n2"]), script: |sim| Box::pin(drain(sim)), ..WELL },
+    Scenario {
+        name: "leader-on-target",
+        replica_nodes: Some([TARGET, "n2"]),
+        script: |sim| Box::pin(drain(sim)),
+        ..SUCCESS
+    },
     // Nobody else could lead, and that is allowed: the pod goes last, and the run goes on where it runs again.
     Scenario {
         name: "alone-on-target",
-        seats: Some([TARGET, TARGET]),
+        replica_nodes: Some([TARGET, TARGET]),
         configure: |settings| settings.run.allow_self = true,
         script: |sim| Box::pin(drain(sim)),
-        ..WELL
+        ..SUCCESS
     },
-    Scenario { name: "command", script: |sim| Box::pin(command(sim)), ..WELL },
+    Scenario { name: "command", script: |sim| Box::pin(command(sim)), ..SUCCESS },
     Scenario {
         name: "back-out",
-        prepare: stubborn,
+        prepare: add_blocked_database,
         script: |sim| Box::pin(drain(sim)),
         ends: ("Failed", "DrainDeadline"),
         boots: 0,
         phases: &["Pending", "Cordoning", "Draining", "BackingOut", "Failed"],
-        ..WELL
+        ..SUCCESS
     },
     Scenario {
         name: "held",
@@ -187,27 +194,27 @@ pub const SCENARIOS: &[Scenario] = &[
             "Settling",
             "Succeeded",
         ],
-        ..WELL
+        ..SUCCESS
     },
     Scenario {
         name: "cancelled",
-        prepare: stubborn,
+        prepare: add_blocked_database,
         script: |sim| Box::pin(cancelled(sim)),
         ends: ("Cancelled", "Cancelled"),
         boots: 0,
         phases: &["Pending", "Cordoning", "Draining", "BackingOut", "Cancelled"],
-        ..WELL
+        ..SUCCESS
     },
-    Scenario { name: "halted", prepare: stubborn, script: |sim| Box::pin(halted(sim)), ..WELL },
+    Scenario { name: "halted", prepare: add_blocked_database, script: |sim| Box::pin(halted(sim)), ..SUCCESS },
     Scenario {
         name: "on-hold",
-        prepare: stubborn,
+        prepare: add_blocked_database,
         script: |sim| Box::pin(on_hold(sim)),
         ends: ("Cancelled", "NodeOnHold"),
         boots: 0,
         cordoned: true,
         phases: &["Pending", "Cordoning", "Draining", "BackingOut", "Cancelled"],
-        ..WELL
+        ..SUCCESS
     },
     Scenario {
         name: "hold-after-commit",
@@ -225,7 +232,7 @@ pub const SCENARIOS: &[Scenario] = &[
             "Settling",
             "Succeeded",
         ],
-        ..WELL
+        ..SUCCESS
     },
 ];
 
@@ -234,22 +241,22 @@ pub const UNATTENDED: &[Scenario] = &[
     Scenario {
         name: "window-opens",
         configure: |settings| window(settings, "02:03", "06:00"),
-        script: |sim| Box::pin(wish(sim)),
-        ..WELL
+        script: |sim| Box::pin(request_unattended(sim)),
+        ..SUCCESS
     },
     Scenario {
         name: "window-closes",
-        prepare: stubborn,
+        prepare: add_blocked_database,
         configure: |settings| {
             window(settings, "01:30", "02:02");
             settings.expected_duration_seconds = 60;
             settings.run.drain_timeout_seconds = 600;
         },
-        script: |sim| Box::pin(wish(sim)),
+        script: |sim| Box::pin(request_unattended(sim)),
         ends: ("Failed", "WindowClosed"),
         boots: 0,
         phases: &["Pending", "Cordoning", "Draining", "BackingOut", "Failed"],
-        ..WELL
+        ..SUCCESS
     },
 ];
 
@@ -263,12 +270,12 @@ pub(crate) fn window(settings: &mut Settings, start: &str, end: &str) {
     settings.windows = Settings::parse(&text, "scenario").map(|parsed| parsed.windows).unwrap_or_default();
 }
 
-async fn wish(sim: &Simulation) {
-    Person::new(sim, "wish").wishes("reboot", "pod").await;
+async fn request_unattended(sim: &Simulation) {
+    Person::new(sim, "wish").request_unattended("reboot", "pod").await;
 }
 
 /// A pod on the target whose budget lets nothing go: its operator would lift it, and does not.
-pub(crate) fn stubborn(inner: &mut Inner, now: Timestamp) {
+pub(crate) fn add_blocked_database(inner: &mut Inner, now: Timestamp) {
     let labels = json!({"app": "stubborn", "cnpg.io/cluster": "stubborn"});
     inner.store.seed(
         json!({"apiVersion": "apps/v1", "kind": "StatefulSet", "metadata": {"name": "stubborn", "namespace": "default"},
@@ -286,7 +293,7 @@ pub(crate) fn stubborn(inner: &mut Inner, now: Timestamp) {
 }
 
 /// The budget of the stubborn pod lets it go.
-pub(crate) fn relent(sim: &Simulation) {
+pub(crate) fn unblock_pod(sim: &Simulation) {
     sim.with(|_, inner, _| {
         let key = crate::apiserver::ObjectKey::new("policy", "poddisruptionbudgets", "default", "stubborn");
         inner.store.edit(&key, |budget| {
@@ -297,7 +304,7 @@ pub(crate) fn relent(sim: &Simulation) {
 }
 
 /// Whether of all pods that must go only the stubborn one is left on the target.
-fn only_the_stubborn_is_left(sim: &Simulation) -> bool {
+fn only_blocked_pod_remains(sim: &Simulation) -> bool {
     let inner = sim.cluster.lock();
     let movable = inner.store.all("", "pods").filter(|pod| {
         object::text(pod, "/spec/nodeName") == TARGET
@@ -308,72 +315,72 @@ fn only_the_stubborn_is_left(sim: &Simulation) -> bool {
 }
 
 /// Whether the record says that a person shall act.
-fn told_to_go(sim: &Simulation) -> bool {
+fn is_committed(sim: &Simulation) -> bool {
     sim.object(&record_key(RECORD)).is_some_and(|record| record.at("/status/committedAt").is_some())
 }
 
 async fn cordon_only(sim: &Simulation) {
     let person = Person::new(sim, "person");
-    person.asks("service-restart", "external", false).await;
-    sim.until(told_to_go).await;
+    person.request("service-restart", "external", false).await;
+    sim.until(is_committed).await;
     sleep(Duration::from_secs(5)).await;
-    person.says(Field::ActionDone).await;
+    person.send(Field::ActionDone).await;
 }
 
 async fn drain(sim: &Simulation) {
-    Person::new(sim, "person").asks("reboot", "pod", false).await;
+    Person::new(sim, "person").request("reboot", "pod", false).await;
 }
 
 async fn command(sim: &Simulation) {
     let program = Person::new(sim, "program");
-    program.asks("reboot", "external", true).await;
-    if program.claims().await {
-        program.reboots();
+    program.request("reboot", "external", true).await;
+    if program.claim().await {
+        program.reboot();
         sleep(Duration::from_secs(30)).await;
-        program.says(Field::ActionDone).await;
+        program.send(Field::ActionDone).await;
     }
 }
 
 async fn held(sim: &Simulation) {
-    let pair = (1, TARGET.to_owned());
+    let path = (1, TARGET.to_owned());
     drain(sim).await;
     sim.until_phase(&["Returning"]).await;
-    sim.with(|_, inner, _| inner.cells.insert(pair.clone(), Cell::CutLiveKept));
+    sim.with(|_, inner, _| inner.paths.insert(path.clone(), KubeletPath::PooledOnly));
     sim.until_phase(&["Held"]).await;
     sleep(Duration::from_secs(15)).await;
-    sim.with(|_, inner, _| inner.cells.remove(&pair));
+    sim.with(|_, inner, _| inner.paths.remove(&path));
 }
 
 async fn cancelled(sim: &Simulation) {
     drain(sim).await;
-    sim.until(only_the_stubborn_is_left).await;
-    Person::new(sim, "person").says(Field::Cancel).await;
+    sim.until(only_blocked_pod_remains).await;
+    Person::new(sim, "person").send(Field::Cancel).await;
 }
 
 async fn halted(sim: &Simulation) {
     let person = Person::new(sim, "person");
     drain(sim).await;
-    sim.until(only_the_stubborn_is_left).await;
-    person.halts(true).await;
+    sim.until(only_blocked_pod_remains).await;
+    person.set_halt(true).await;
     // Longer than the drain's deadline: it waits too.
     sleep(Duration::from_secs(120)).await;
-    relent(sim);
+    unblock_pod(sim);
     sleep(Duration::from_secs(15)).await;
-    person.halts(false).await;
+    person.set_halt(false).await;
 }
 
 async fn on_hold(sim: &Simulation) {
     drain(sim).await;
-    sim.until(only_the_stubborn_is_left).await;
-    Person::new(sim, "person").holds(true).await;
+    sim.until(only_blocked_pod_remains).await;
+    Person::new(sim, "person").set_hold(true).await;
 }
 
 async fn hold_after_commit(sim: &Simulation) {
     let person = Person::new(sim, "person");
     drain(sim).await;
     sim.until_phase(&["Returning"]).await;
-    person.holds(true).await;
+    person.set_hold(true).await;
     sim.until_phase(&["Held"]).await;
     sleep(Duration::from_secs(15)).await;
-    person.holds(false).await;
+    person.set_hold(false).await;
 }

@@ -6,10 +6,10 @@ use std::time::Duration;
 use maint_core::config::Settings;
 use maint_core::facts::Source;
 use maint_engine::client::{ClientError, Failover};
-use maint_engine::deliver::{EventPoster, Tell};
-use maint_engine::drive::{KubeRecords, KubeWatches, Ports, Watches};
-use maint_engine::execute::{Calls, Form, KubeCalls, KubeFenced, KubeReports, Reply, Reports, WriteError};
-use maint_engine::lead::{ClientSource, KubernetesLease};
+use maint_engine::controller::{KubeRecords, KubeWatches, Ports, Watches};
+use maint_engine::execute::{BodyFormat, Calls, KubeCalls, KubeFenced, KubeReports, Reply, Reports, WriteError};
+use maint_engine::leader::{ClientSource, KubernetesLease};
+use maint_engine::notify::{EventPoster, EventSink};
 use maint_engine::observe::{KubeReader, Observer};
 use maint_engine::ports::{Page, PageRequest, ReadError, Reader, Servers};
 use maint_engine::request::Requests;
@@ -19,7 +19,7 @@ use serde_json::Value;
 use super::Simulation;
 use crate::apiserver::http::Cluster;
 use crate::fakes::alertmanager::Alertmanager;
-use crate::typed::{TypedCalls, TypedLease, TypedReader, TypedRecords, TypedServers, TypedWatches, Ways};
+use crate::typed::{ApiEndpoints, TypedCalls, TypedLease, TypedReader, TypedRecords, TypedServers, TypedWatches};
 
 /// What lies between the service and the cluster.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -36,7 +36,7 @@ pub(super) struct Connection<O, F, R, L> {
     pub(super) lease: L,
     pub(super) watches: Arc<dyn Watches>,
     pub(super) reports: Arc<dyn Reports>,
-    pub(super) events: Arc<dyn Tell>,
+    pub(super) events: Arc<dyn EventSink>,
 }
 
 /// Clients for single API servers of the simulated cluster.
@@ -62,32 +62,32 @@ pub(super) fn api(
     order: Vec<usize>,
     clock: &Clock,
 ) -> Connection<Observer<KubeReader, SimServers, Alertmanager>, KubeFenced, KubeRecords, KubernetesLease> {
-    let (cluster, settings) = (&sim.cluster, &sim.configured());
+    let (cluster, settings) = (&sim.cluster, &sim.current_settings());
     let call = sim.failover(name, &order);
     let servers = SimServers { cluster: Arc::clone(cluster), client: name };
     let reader = KubeReader::new(call.clone(), clock.clone());
-    let ways = order.into_iter().map(|server| way(Arc::clone(cluster), server, name)).collect();
+    let endpoints = order.into_iter().map(|server| client_source(Arc::clone(cluster), server, name)).collect();
     Connection {
         ports: Ports {
             observe: Observer::new(reader, servers, Arc::clone(settings), clock.clone())
-                .fetching_by(Alertmanager(Arc::clone(cluster))),
+                .with_fetch(Alertmanager(Arc::clone(cluster))),
             fenced: KubeFenced::new(call.clone(), clock.clone(), Settings::clone(settings)),
             records: KubeRecords::new(call.clone(), clock.clone()),
         },
-        lease: KubernetesLease::new(settings.namespace.clone(), ways),
+        lease: KubernetesLease::new(settings.namespace.clone(), endpoints),
         watches: Arc::new(KubeWatches::new(call.clone())),
         reports: Arc::new(KubeReports::new(call.clone(), clock.clone())),
         events: events(KubeCalls::new(call, clock.clone()), sim, name, clock),
     }
 }
 
-fn way(cluster: Arc<Cluster>, server: usize, name: &'static str) -> ClientSource {
+fn client_source(cluster: Arc<Cluster>, server: usize, name: &'static str) -> ClientSource {
     Box::new(move || Ok(cluster.client(server, name)))
 }
 
 /// Posts Events in the name of a replica.
-fn events(calls: impl Calls + 'static, sim: &Simulation, name: &str, clock: &Clock) -> Arc<dyn Tell> {
-    let requests = Requests::through(calls, clock.clone(), sim.settings.namespace.clone());
+fn events(calls: impl Calls + 'static, sim: &Simulation, name: &str, clock: &Clock) -> Arc<dyn EventSink> {
+    let requests = Requests::with_calls(calls, clock.clone(), sim.settings.namespace.clone());
     Arc::new(EventPoster { requests, instance: name.to_owned() })
 }
 
@@ -98,21 +98,21 @@ pub(super) fn typed(
     order: Vec<usize>,
     clock: &Clock,
 ) -> Connection<Observer<TypedReader, TypedServers, Alertmanager>, KubeFenced<TypedCalls>, TypedRecords, TypedLease> {
-    let (cluster, settings, decoded) = (&sim.cluster, &sim.configured(), &sim.decoded);
-    let ways = Ways::new(Arc::clone(cluster), name, order.clone(), clock.clone());
+    let (cluster, settings, decoded) = (&sim.cluster, &sim.current_settings(), &sim.decoded);
+    let endpoints = ApiEndpoints::new(Arc::clone(cluster), name, order.clone(), clock.clone());
     let servers = TypedServers::new(Arc::clone(cluster), name);
-    let reader = TypedReader::new(ways.clone(), Arc::clone(decoded));
+    let reader = TypedReader::new(endpoints.clone(), Arc::clone(decoded));
     Connection {
         ports: Ports {
             observe: Observer::new(reader, servers, Arc::clone(settings), clock.clone())
-                .fetching_by(Alertmanager(Arc::clone(cluster))),
-            fenced: KubeFenced::through(TypedCalls::new(ways.clone()), Settings::clone(settings)),
-            records: TypedRecords::new(ways.clone(), Arc::clone(decoded)),
+                .with_fetch(Alertmanager(Arc::clone(cluster))),
+            fenced: KubeFenced::with_calls(TypedCalls::new(endpoints.clone()), Settings::clone(settings)),
+            records: TypedRecords::new(endpoints.clone(), Arc::clone(decoded)),
         },
         lease: TypedLease::new(Arc::clone(cluster), name, order, &settings.namespace),
-        watches: Arc::new(TypedWatches::new(ways.clone())),
-        reports: Arc::new(KubeReports::through(TypedCalls::new(ways.clone()))),
-        events: events(TypedCalls::new(ways), sim, name, clock),
+        watches: Arc::new(TypedWatches::new(endpoints.clone())),
+        reports: Arc::new(KubeReports::with_calls(TypedCalls::new(endpoints.clone()))),
+        events: events(TypedCalls::new(endpoints), sim, name, clock),
     }
 }
 
@@ -128,7 +128,7 @@ impl Calls for TransportCalls {
         &self,
         method: http::Method,
         path: &str,
-        form: Form,
+        form: BodyFormat,
         body: Option<Value>,
         limit: Duration,
     ) -> Result<Reply, WriteError> {
@@ -163,9 +163,12 @@ impl Simulation {
     pub(super) fn calls(&self, name: &'static str, order: Vec<usize>, clock: &Clock) -> TransportCalls {
         match self.transport {
             Transport::Api => TransportCalls::Api(KubeCalls::new(self.failover(name, &order), clock.clone())),
-            Transport::Typed => {
-                TransportCalls::Typed(TypedCalls::new(Ways::new(Arc::clone(&self.cluster), name, order, clock.clone())))
-            }
+            Transport::Typed => TransportCalls::Typed(TypedCalls::new(ApiEndpoints::new(
+                Arc::clone(&self.cluster),
+                name,
+                order,
+                clock.clone(),
+            ))),
         }
     }
     /// Lists for somebody by this name, through these API servers in turn.
@@ -173,8 +176,8 @@ impl Simulation {
         match self.transport {
             Transport::Api => TransportReader::Api(KubeReader::new(self.failover(name, &order), clock.clone())),
             Transport::Typed => {
-                let ways = Ways::new(Arc::clone(&self.cluster), name, order, clock.clone());
-                TransportReader::Typed(TypedReader::new(ways, Arc::clone(&self.decoded)))
+                let endpoints = ApiEndpoints::new(Arc::clone(&self.cluster), name, order, clock.clone());
+                TransportReader::Typed(TypedReader::new(endpoints, Arc::clone(&self.decoded)))
             }
         }
     }

@@ -4,46 +4,51 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use maint_engine::execute::{Calls, Form, Reply, WriteError};
+use maint_engine::execute::{BodyFormat, Calls, Reply, WriteError};
 use serde_json::Value;
 
-use super::{Ways, note};
-use crate::apiserver::dispatch::{self, Done};
+use super::{ApiEndpoints, trace_read};
+use crate::apiserver::dispatch::{self, Dispatched};
 use crate::apiserver::http::Inner;
-use crate::apiserver::passage::{Passage, Served};
+use crate::apiserver::link::{ServerCall, ServerLink};
 use crate::apiserver::request::Request;
-use crate::apiserver::{EvictionRefused, Refusal};
+use crate::apiserver::{EvictionRefused, StatusError};
 use crate::trace::Step;
 
 /// A request whose body is a document, answered with one.
-pub(super) struct Asked<'a>(pub(super) &'a Request);
+pub(super) struct DocumentRequest<'a>(pub(super) &'a Request);
 
-impl Asked<'_> {
-    fn answer(&self, inner: &mut Inner, way: &Passage<'_>, at: Timestamp) -> (u16, <Self as Served>::Answer) {
-        let done = match inner.admit(way.server, way.user, self.0) {
+impl DocumentRequest<'_> {
+    fn respond(
+        &self,
+        inner: &mut Inner,
+        passage: &ServerLink<'_>,
+        at: Timestamp,
+    ) -> (u16, <Self as ServerCall>::Response) {
+        let done = match inner.admit(passage.server, passage.user, self.0) {
             Ok(()) => {
-                let view = inner.view(way.server, at);
+                let view = inner.view(passage.server, at);
                 dispatch::perform(&mut inner.store, self.0, &view)
             }
             Err(refusal) => Err(refusal.into()),
         };
         match done {
-            Ok(Done::Object(code, object)) => (code, Ok((code, object))),
+            Ok(Dispatched::Object(code, object)) => (code, Ok((code, object))),
             // Nobody reads the details of a success.
-            Ok(Done::Success(code, _)) => (code, Ok((code, Arc::new(Value::Null)))),
-            Ok(Done::List(kind, listing)) => (200, Ok((200, Arc::new(dispatch::list_document(&kind, &listing))))),
-            Ok(Done::Watch(_)) => {
-                let refused = Refusal::new(405, "MethodNotAllowed", "watches have a port of their own");
+            Ok(Dispatched::Success(code, _)) => (code, Ok((code, Arc::new(Value::Null)))),
+            Ok(Dispatched::List(kind, listing)) => (200, Ok((200, Arc::new(dispatch::list_document(&kind, &listing))))),
+            Ok(Dispatched::Watch(_)) => {
+                let refused = StatusError::new(405, "MethodNotAllowed", "watches have a port of their own");
                 (405, Err(refused.into()))
             }
-            Err(refused) => (refused.refusal.code(), Err(refused)),
+            Err(refused) => (refused.error.code(), Err(refused)),
         }
     }
 }
 
-impl Served for Asked<'_> {
+impl ServerCall for DocumentRequest<'_> {
     /// Code and document.
-    type Answer = Result<(u16, Arc<Value>), EvictionRefused>;
+    type Response = Result<(u16, Arc<Value>), EvictionRefused>;
 
     fn is_mutating(&self) -> bool {
         self.0.is_mutating()
@@ -53,36 +58,36 @@ impl Served for Asked<'_> {
         self.0.is_eviction()
     }
 
-    fn without_effect(&self, inner: &mut Inner, way: &Passage<'_>, code: u16, at: Timestamp) {
+    fn trace_without_effect(&self, inner: &mut Inner, passage: &ServerLink<'_>, code: u16, at: Timestamp) {
         if self.is_mutating() {
-            let mut step = Step::of(self.0, way.client, at);
+            let mut step = Step::of(self.0, passage.client, at);
             step.code = code;
             inner.trace.push(step);
         } else {
-            note(inner, way, &self.0.path, code, at);
+            trace_read(inner, passage, &self.0.path, code, at);
         }
     }
 
-    fn serve(&self, inner: &mut Inner, way: &Passage<'_>, at: Timestamp) -> Self::Answer {
+    fn serve(&self, inner: &mut Inner, passage: &ServerLink<'_>, at: Timestamp) -> Self::Response {
         if self.is_mutating() {
-            return inner.traced(self.0, way.client, at, |inner| self.answer(inner, way, at));
+            return inner.traced(self.0, passage.client, at, |inner| self.respond(inner, passage, at));
         }
-        let (code, answer) = self.answer(inner, way, at);
-        note(inner, way, &self.0.path, code, at);
-        answer
+        let (code, response) = self.respond(inner, passage, at);
+        trace_read(inner, passage, &self.0.path, code, at);
+        response
     }
 
-    fn refused(&self, refusal: Refusal) -> Self::Answer {
+    fn error_response(&self, refusal: StatusError) -> Self::Response {
         Err(refusal.into())
     }
 
-    fn delay(answer: &Self::Answer) -> Option<Duration> {
-        Some(answer.as_ref().map_or_else(|refused| refused.delay, |_| Duration::ZERO))
+    fn delay(response: &Self::Response) -> Option<Duration> {
+        Some(response.as_ref().map_or_else(|refused| refused.delay, |_| Duration::ZERO))
     }
 }
 
 /// A refusal as the real client gets it.
-fn refused(refusal: &Refusal) -> Reply {
+fn refused(refusal: &StatusError) -> Reply {
     let document = refusal.body();
     Reply {
         code: refusal.code(),
@@ -94,7 +99,7 @@ fn refused(refusal: &Refusal) -> Reply {
 }
 
 /// What the engine makes of a refusal.
-pub(super) fn write_error(refusal: &Refusal) -> WriteError {
+pub(super) fn write_error(refusal: &StatusError) -> WriteError {
     match refused(refusal).into_document() {
         Err(error) => error,
         Ok(_) => WriteError::Server("a refusal with the code of a success".to_owned()),
@@ -103,23 +108,23 @@ pub(super) fn write_error(refusal: &Refusal) -> WriteError {
 
 /// Fenced writes, requests of people, reports and Events.
 #[derive(Clone)]
-pub struct TypedCalls(Ways);
+pub struct TypedCalls(ApiEndpoints);
 
 impl TypedCalls {
     /// Calls by these ways.
     #[must_use]
-    pub const fn new(ways: Ways) -> Self {
-        Self(ways)
+    pub const fn new(endpoints: ApiEndpoints) -> Self {
+        Self(endpoints)
     }
 
-    async fn sent(&self, request: &Request, limit: Duration) -> Result<Reply, WriteError> {
-        match self.0.clock.timeout(limit, self.0.pass_with(&Asked(request), |_, answer| answer)).await {
+    async fn send(&self, request: &Request, limit: Duration) -> Result<Reply, WriteError> {
+        match self.0.clock.timeout(limit, self.0.send_with(&DocumentRequest(request), |_, response| response)).await {
             Ok(Ok(Ok((code, document)))) => {
                 Ok(Reply { code, retry_after_seconds: None, document: Some(document), text: String::new() })
             }
-            Ok(Ok(Err(refusal))) => Ok(refused(&refusal.refusal)),
-            Ok(Err(broken)) => Err(WriteError::Transport(broken)),
-            Err(late) => Err(WriteError::TimedOut { limit: late.limit }),
+            Ok(Ok(Err(refusal))) => Ok(refused(&refusal.error)),
+            Ok(Err(error)) => Err(WriteError::Transport(error)),
+            Err(timeout) => Err(WriteError::TimedOut { limit: timeout.limit }),
         }
     }
 }
@@ -129,7 +134,7 @@ impl Calls for TypedCalls {
         &self,
         method: http::Method,
         path: &str,
-        form: Form,
+        form: BodyFormat,
         body: Option<Value>,
         limit: Duration,
     ) -> Result<Reply, WriteError> {
@@ -139,6 +144,6 @@ impl Calls for TypedCalls {
             form.media_type().clone_into(&mut request.content_type);
             request.document = Some(Arc::new(body));
         }
-        self.sent(&request, limit).await
+        self.send(&request, limit).await
     }
 }

@@ -14,9 +14,9 @@ use super::reader::List;
 
 /// A list: its source, what it is decoded to, its namespace (empty for all) and its labels (empty for all). One node's
 /// objects after another's are a change of the same list, so that what is kept does not grow with the nodes asked for.
-type Place = (SourceId, TypeId, String, String);
+type ListKey = (SourceId, TypeId, String, String);
 /// The objects of a list when it was last read, and what they say.
-type Seen<S> = Vec<(Arc<Value>, Item<S>)>;
+type CachedList<S> = Vec<(Arc<Value>, Item<S>)>;
 
 /// The last state of every list and record, with its facts. A stored object never changes, so that the same object is
 /// the same resourceVersion; all replicas of a night share what is decoded.
@@ -25,7 +25,7 @@ pub struct Decoded(Mutex<Inner>);
 
 #[derive(Debug, Default)]
 struct Inner {
-    lists: BTreeMap<Place, Box<dyn Any + Send>>,
+    lists: BTreeMap<ListKey, Box<dyn Any + Send>>,
     records: BTreeMap<String, (Arc<Value>, Maintenance)>,
     decoded: u64,
 }
@@ -45,18 +45,18 @@ impl Decoded {
     pub(super) fn items<S: Source>(&self, list: &List<'_>, objects: Vec<Arc<Value>>) -> Vec<Item<S>> {
         self.with(|inner| {
             let (namespace, labels) = (list.namespace.to_owned(), list.label_selector.to_owned());
-            let place = (list.spec.id, TypeId::of::<S>(), namespace, labels);
-            let before = inner.lists.remove(&place).and_then(|seen| seen.downcast::<Seen<S>>().ok());
-            let mut before = before.map(|seen| *seen).unwrap_or_default().into_iter().peekable();
-            let mut seen: Seen<S> = Vec::with_capacity(objects.len());
+            let key = (list.spec.id, TypeId::of::<S>(), namespace, labels);
+            let before = inner.lists.remove(&key).and_then(|cached| cached.downcast::<CachedList<S>>().ok());
+            let mut before = before.map(|cached| *cached).unwrap_or_default().into_iter().peekable();
+            let mut cached: CachedList<S> = Vec::with_capacity(objects.len());
             for object in objects {
                 if let Some(same) = before.next_if(|(old, _)| Arc::ptr_eq(old, &object)) {
-                    seen.push(same);
+                    cached.push(same);
                     continue;
                 }
                 // Both lists are in the order of names: what was before this object is gone or has changed.
-                while before.next_if(|(old, _)| place_of(old) < place_of(&object)).is_some() {}
-                let known = before.next_if(|(old, _)| place_of(old) == place_of(&object));
+                while before.next_if(|(old, _)| sort_key(old) < sort_key(&object)).is_some() {}
+                let known = before.next_if(|(old, _)| sort_key(old) == sort_key(&object));
                 let item = match known {
                     Some((old, item)) if Arc::ptr_eq(&old, &object) => item,
                     _ => {
@@ -64,10 +64,10 @@ impl Decoded {
                         S::item(&object)
                     }
                 };
-                seen.push((object, item));
+                cached.push((object, item));
             }
-            let items = seen.iter().map(|(_, item)| item.clone()).collect();
-            inner.lists.insert(place, Box::new(seen));
+            let items = cached.iter().map(|(_, item)| item.clone()).collect();
+            inner.lists.insert(key, Box::new(cached));
             items
         })
     }
@@ -90,7 +90,7 @@ impl Decoded {
 }
 
 /// Namespace and name.
-fn place_of(object: &Value) -> (&str, &str) {
+fn sort_key(object: &Value) -> (&str, &str) {
     let metadata = object.get("metadata");
     let part = |key: &str| metadata.and_then(|metadata| metadata.get(key)).and_then(Value::as_str).unwrap_or_default();
     (part("namespace"), part("name"))

@@ -5,14 +5,14 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use k8s_openapi::api::coordination::v1::Lease;
 use k8s_openapi::apimachinery::pkg::apis::meta::v1::ObjectMeta;
 use maint_core::api::names;
-use maint_core::election::{Answer, LeaseRecord, Version};
-use maint_engine::lead::{LeaseStore, lease_of, seen_of};
+use maint_core::election::{LeaseRecord, LeaseResponse, Version};
+use maint_engine::leader::{LeaseStore, lease_of, parse_lease};
 use serde::Deserialize as _;
 use serde_json::Value;
 
-use super::calls::Asked;
-use super::pass;
-use crate::apiserver::Refusal;
+use super::calls::DocumentRequest;
+use super::send_to;
+use crate::apiserver::StatusError;
 use crate::apiserver::http::Cluster;
 use crate::apiserver::request::Request;
 
@@ -43,46 +43,52 @@ impl TypedLease {
         self.current.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn ask(&self, method: &str, name: &str, query: &str, lease: Option<&Lease>) -> Result<Arc<Value>, Answer> {
+    async fn send(
+        &self,
+        method: &str,
+        name: &str,
+        query: &str,
+        lease: Option<&Lease>,
+    ) -> Result<Arc<Value>, LeaseResponse> {
         let path = format!("/apis/coordination.k8s.io/v1/namespaces/{}/leases{name}", self.namespace);
         let mut request = Request::new(method, &path, query);
         if let Some(lease) = lease {
-            let document = serde_json::to_value(lease).map_err(|error| Answer::Failed(error.to_string()))?;
+            let document = serde_json::to_value(lease).map_err(|error| LeaseResponse::Failed(error.to_string()))?;
             request.document = Some(Arc::new(document));
         }
         let server = self.order.get(self.lock().index).copied();
-        let server = server.ok_or_else(|| Answer::Failed("no way to the API is known".to_owned()))?;
-        match pass(&self.cluster, server, self.client, &Asked(&request)).await {
+        let server = server.ok_or_else(|| LeaseResponse::Failed("no way to the API is known".to_owned()))?;
+        match send_to(&self.cluster, server, self.client, &DocumentRequest(&request)).await {
             Ok(Ok((_, found))) => Ok(found),
-            Ok(Err(refused)) => Err(answer_of(&refused.refusal)),
-            Err(broken) => Err(Answer::Failed(broken)),
+            Ok(Err(refused)) => Err(response_of(&refused.error)),
+            Err(broken) => Err(LeaseResponse::Failed(broken)),
         }
     }
 
-    fn seen(&self, found: Result<Arc<Value>, Answer>) -> Answer {
+    fn decode(&self, found: Result<Arc<Value>, LeaseResponse>) -> LeaseResponse {
         let found = match found {
             Ok(found) => found,
-            Err(answer) => return answer,
+            Err(response) => return response,
         };
         let lease = match Lease::deserialize(&*found) {
             Ok(lease) => lease,
-            Err(error) => return Answer::Failed(error.to_string()),
+            Err(error) => return LeaseResponse::Failed(error.to_string()),
         };
-        match seen_of(&lease) {
+        match parse_lease(&lease) {
             Ok(seen) => {
                 self.lock().metadata = lease.metadata;
-                Answer::Seen(seen)
+                LeaseResponse::Lease(seen)
             }
-            Err(why) => Answer::Failed(why.to_owned()),
+            Err(why) => LeaseResponse::Failed(why.to_owned()),
         }
     }
 }
 
-fn answer_of(refusal: &Refusal) -> Answer {
+fn response_of(refusal: &StatusError) -> LeaseResponse {
     match refusal {
-        Refusal::Status { code: 404, reason: "NotFound", .. } => Answer::NotFound,
-        Refusal::Status { code: 409, .. } => Answer::Conflict,
-        other => Answer::Failed(other.to_string()),
+        StatusError::Status { code: 404, reason: "NotFound", .. } => LeaseResponse::NotFound,
+        StatusError::Status { code: 409, .. } => LeaseResponse::Conflict,
+        other => LeaseResponse::Failed(other.to_string()),
     }
 }
 
@@ -97,31 +103,31 @@ fn query() -> String {
 }
 
 impl LeaseStore for TypedLease {
-    async fn get(&self) -> Answer {
-        let found = self.ask("GET", &name(), "", None).await;
-        match self.seen(found) {
-            Answer::Conflict => Answer::Failed("409 of a read".to_owned()),
-            answer => answer,
+    async fn get(&self) -> LeaseResponse {
+        let found = self.send("GET", &name(), "", None).await;
+        match self.decode(found) {
+            LeaseResponse::Conflict => LeaseResponse::Failed("409 of a read".to_owned()),
+            response => response,
         }
     }
 
-    async fn create(&self, record: LeaseRecord) -> Answer {
+    async fn create(&self, record: LeaseRecord) -> LeaseResponse {
         let lease = lease_of(&self.namespace, &record, None);
-        let found = self.ask("POST", "", &query(), Some(&lease)).await;
-        match self.seen(found) {
-            Answer::NotFound => Answer::Failed("the namespace is missing".to_owned()),
-            answer => answer,
+        let found = self.send("POST", "", &query(), Some(&lease)).await;
+        match self.decode(found) {
+            LeaseResponse::NotFound => LeaseResponse::Failed("the namespace is missing".to_owned()),
+            response => response,
         }
     }
 
-    async fn update(&self, record: LeaseRecord, version: Version) -> Answer {
+    async fn update(&self, record: LeaseRecord, version: Version) -> LeaseResponse {
         let kept = self.lock().metadata.clone();
         let lease = lease_of(&self.namespace, &record, Some((version, kept)));
-        let found = self.ask("PUT", &name(), &query(), Some(&lease)).await;
-        self.seen(found)
+        let found = self.send("PUT", &name(), &query(), Some(&lease)).await;
+        self.decode(found)
     }
 
-    fn move_on(&self) {
+    fn fail_over(&self) {
         let mut current = self.lock();
         current.index = (current.index + 1) % self.order.len().max(1);
     }

@@ -8,25 +8,25 @@ use maint_engine::observe::PAGE_LIMIT;
 use maint_engine::ports::{Page, PageRequest, ReadError, Reader};
 use serde_json::Value;
 
-use super::{Decoded, Ways, note};
+use super::{ApiEndpoints, Decoded, trace_read};
 use crate::apiserver::http::Inner;
-use crate::apiserver::passage::{Passage, Served};
+use crate::apiserver::link::{ServerCall, ServerLink};
 use crate::apiserver::request::Request;
 use crate::apiserver::select::{Fields, Labels, selectable};
-use crate::apiserver::{ListOptions, Refusal};
+use crate::apiserver::{ListOptions, StatusError};
 
 /// Reads lists.
 #[derive(Clone)]
 pub struct TypedReader {
-    ways: Ways,
+    endpoints: ApiEndpoints,
     decoded: Arc<Decoded>,
 }
 
 impl TypedReader {
     /// A reader by these ways, with what was decoded already.
     #[must_use]
-    pub const fn new(ways: Ways, decoded: Arc<Decoded>) -> Self {
-        Self { ways, decoded }
+    pub const fn new(endpoints: ApiEndpoints, decoded: Arc<Decoded>) -> Self {
+        Self { endpoints, decoded }
     }
 }
 
@@ -38,28 +38,28 @@ impl Reader for TypedReader {
             label_selector: request.label_selector.or(request.spec.label_selector).unwrap_or_default(),
             field_selector: request.field_selector.unwrap_or_default(),
         };
-        match self.ways.clock.timeout(PAGE_LIMIT, self.ways.pass(&list)).await {
+        match self.endpoints.clock.timeout(PAGE_LIMIT, self.endpoints.send(&list)).await {
             Ok(Ok(Ok(objects))) => {
                 let items = self.decoded.items(&list, objects);
                 Ok(Page { items, continue_token: None })
             }
             Ok(Ok(Err(refusal))) => Err(read_error(request.spec, &refusal)),
-            Ok(Err(broken)) => Err(ReadError::Transport(broken)),
-            Err(late) => Err(ReadError::Timeout(format!("no answer within {} s", late.limit.as_secs()))),
+            Ok(Err(error)) => Err(ReadError::Transport(error)),
+            Err(timeout) => Err(ReadError::Timeout(format!("no answer within {} s", timeout.limit.as_secs()))),
         }
     }
 }
 
 /// What the engine makes of a refusal: a kind that is not there is absent, unless it is built in.
-fn read_error(spec: &SourceSpec, refusal: &Refusal) -> ReadError {
+fn read_error(spec: &SourceSpec, refusal: &StatusError) -> ReadError {
     let (code, text) = match refusal {
-        Refusal::UnknownPath if !spec.built_in => return ReadError::Absent,
-        Refusal::UnknownPath => (404, "404 page not found"),
-        Refusal::Overloaded => (429, "Too many requests, please try again later."),
-        Refusal::Status { reason: "NotFound", details, .. } if !spec.built_in && !details.contains_key("name") => {
+        StatusError::UnknownPath if !spec.built_in => return ReadError::Absent,
+        StatusError::UnknownPath => (404, "404 page not found"),
+        StatusError::Overloaded => (429, "Too many requests, please try again later."),
+        StatusError::Status { reason: "NotFound", details, .. } if !spec.built_in && !details.contains_key("name") => {
             return ReadError::Absent;
         }
-        Refusal::Status { code, message, .. } => (*code, message.as_str()),
+        StatusError::Status { code, message, .. } => (*code, message.as_str()),
     };
     let text = format!("HTTP {code}: {text}");
     match code {
@@ -91,45 +91,45 @@ impl List<'_> {
         Request::new("GET", &format!("{base}{within}/{resource}"), "")
     }
 
-    fn answer(&self, inner: &Inner, way: &Passage<'_>, at: Timestamp) -> Result<Vec<Arc<Value>>, Refusal> {
+    fn respond(&self, inner: &Inner, passage: &ServerLink<'_>, at: Timestamp) -> Result<Vec<Arc<Value>>, StatusError> {
         if inner.allow.is_some() || !inner.initializing.is_empty() {
-            inner.admit(way.server, way.user, &self.request())?;
+            inner.admit(passage.server, passage.user, &self.request())?;
         }
         let SourceSpec { group, version, resource, .. } = self.spec;
         let store = &inner.store;
         let Some(kind) = store.kinds().find(group, version, resource) else {
             let built_in = store.kinds().is_built_in(group, version);
-            return Err(if built_in { Refusal::no_such_resource() } else { Refusal::UnknownPath });
+            return Err(if built_in { StatusError::no_such_resource() } else { StatusError::UnknownPath });
         };
         let options = ListOptions {
             labels: Labels::parse(self.label_selector)?,
             fields: Fields::parse(self.field_selector, selectable(group, resource))?,
-            at: inner.view(way.server, at).read_at,
+            at: inner.view(passage.server, at).read_at,
             ..ListOptions::default()
         };
         store.list(kind, self.namespace, &options).map(|listing| listing.items)
     }
 }
 
-impl Served for List<'_> {
-    type Answer = Result<Vec<Arc<Value>>, Refusal>;
+impl ServerCall for List<'_> {
+    type Response = Result<Vec<Arc<Value>>, StatusError>;
 
     fn is_mutating(&self) -> bool {
         false
     }
 
-    fn without_effect(&self, inner: &mut Inner, way: &Passage<'_>, code: u16, at: Timestamp) {
-        note(inner, way, self.spec.resource, code, at);
+    fn trace_without_effect(&self, inner: &mut Inner, passage: &ServerLink<'_>, code: u16, at: Timestamp) {
+        trace_read(inner, passage, self.spec.resource, code, at);
     }
 
-    fn serve(&self, inner: &mut Inner, way: &Passage<'_>, at: Timestamp) -> Self::Answer {
-        let answer = self.answer(inner, way, at);
-        let code = answer.as_ref().map_or_else(Refusal::code, |_| 200);
-        note(inner, way, self.spec.resource, code, at);
-        answer
+    fn serve(&self, inner: &mut Inner, passage: &ServerLink<'_>, at: Timestamp) -> Self::Response {
+        let response = self.respond(inner, passage, at);
+        let code = response.as_ref().map_or_else(StatusError::code, |_| 200);
+        trace_read(inner, passage, self.spec.resource, code, at);
+        response
     }
 
-    fn refused(&self, refusal: Refusal) -> Self::Answer {
+    fn error_response(&self, refusal: StatusError) -> Self::Response {
         Err(refusal)
     }
 }

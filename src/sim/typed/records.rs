@@ -4,36 +4,36 @@ use std::sync::Arc;
 
 use maint_core::api::record::Maintenance;
 use maint_core::facts::{self, Source as _};
-use maint_engine::drive::{Records, Wishes};
+use maint_engine::controller::{RebootRequests, Records};
 use maint_engine::execute::{Calls as _, RECORDS, WRITE_LIMIT, WriteError};
 use maint_engine::request::Requests;
 
 use super::calls::write_error;
 use super::reader::List;
-use super::{Decoded, TypedCalls, Ways};
+use super::{ApiEndpoints, Decoded, TypedCalls};
 use crate::apiserver::object;
 
 /// Not over, as the real reader of records asks for them.
-const NOT_OVER: &str = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Cancelled";
+const UNFINISHED: &str = "status.phase!=Succeeded,status.phase!=Failed,status.phase!=Cancelled";
 
 /// Reads records, and writes wishes down.
 #[derive(Clone)]
 pub struct TypedRecords {
-    ways: Ways,
+    endpoints: ApiEndpoints,
     decoded: Arc<Decoded>,
 }
 
 impl TypedRecords {
     /// A reader by these ways, with what was decoded already.
     #[must_use]
-    pub const fn new(ways: Ways, decoded: Arc<Decoded>) -> Self {
-        Self { ways, decoded }
+    pub const fn new(endpoints: ApiEndpoints, decoded: Arc<Decoded>) -> Self {
+        Self { endpoints, decoded }
     }
 }
 
 impl Records for TypedRecords {
     async fn get(&self, name: &str) -> Result<Option<Maintenance>, WriteError> {
-        match TypedCalls::new(self.ways.clone()).read(&format!("{RECORDS}/{name}")).await {
+        match TypedCalls::new(self.endpoints.clone()).read(&format!("{RECORDS}/{name}")).await {
             Ok(found) => self
                 .decoded
                 .record(&found)
@@ -44,17 +44,17 @@ impl Records for TypedRecords {
         }
     }
 
-    async fn list(&self, finished_too: bool) -> Result<Vec<Maintenance>, WriteError> {
+    async fn list(&self, include_finished: bool) -> Result<Vec<Maintenance>, WriteError> {
         let list = List {
             spec: &facts::Maintenance::SPEC,
             namespace: "",
             label_selector: "",
-            field_selector: if finished_too { "" } else { NOT_OVER },
+            field_selector: if include_finished { "" } else { UNFINISHED },
         };
-        let objects = match self.ways.clock.timeout(WRITE_LIMIT, self.ways.pass(&list)).await {
-            Ok(Ok(answer)) => answer.map_err(|refusal| write_error(&refusal))?,
-            Ok(Err(broken)) => return Err(WriteError::Transport(broken).of_read()),
-            Err(late) => return Err(WriteError::TimedOut { limit: late.limit }.of_read()),
+        let objects = match self.endpoints.clock.timeout(WRITE_LIMIT, self.endpoints.send(&list)).await {
+            Ok(Ok(response)) => response.map_err(|refusal| write_error(&refusal))?,
+            Ok(Err(broken)) => return Err(WriteError::Transport(broken).for_read()),
+            Err(timeout) => return Err(WriteError::TimedOut { limit: timeout.limit }.for_read()),
         };
         let mut records = Vec::with_capacity(objects.len());
         for found in &objects {
@@ -69,9 +69,9 @@ impl Records for TypedRecords {
     }
 }
 
-impl Wishes for TypedRecords {
-    async fn wish(&self, record: &Maintenance) -> Result<bool, WriteError> {
-        let calls = TypedCalls::new(self.ways.clone());
-        Requests::through(calls, self.ways.clock.clone(), String::new()).wish(record).await
+impl RebootRequests for TypedRecords {
+    async fn create_request(&self, record: &Maintenance) -> Result<bool, WriteError> {
+        let calls = TypedCalls::new(self.endpoints.clone());
+        Requests::with_calls(calls, self.endpoints.clock.clone(), String::new()).create_pending(record).await
     }
 }

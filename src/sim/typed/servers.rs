@@ -4,15 +4,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use maint_core::matrix::classify::{Answer, Response};
+use maint_core::matrix::classify::{ProbeResult, Response};
 use maint_engine::client::ClientError;
-use maint_engine::ports::{Asked, Probes, Question, Servers};
+use maint_engine::ports::{ProbeReply, ProbeRequest, Probes, Servers};
 use maint_engine::runtime::Clock;
 
-use super::{note, pass};
-use crate::apiserver::Refusal;
+use super::{send_to, trace_read};
+use crate::apiserver::StatusError;
 use crate::apiserver::http::{Cluster, Inner};
-use crate::apiserver::passage::{Passage, Served};
+use crate::apiserver::link::{ServerCall, ServerLink};
 use crate::apiserver::request::{self, Payload};
 
 /// The path that the prober dials.
@@ -51,66 +51,66 @@ pub struct TypedServer {
 }
 
 impl Probes for TypedServer {
-    async fn ask(&self, clock: &Clock, question: Question<'_>) -> Asked {
-        let limit = question.limit();
-        let passed = pass(&self.cluster, self.server, self.client, &question);
-        let answer = match clock.timeout(limit, passed).await {
-            Ok(Ok(answer)) => Answer::Response(response(answer)),
-            Ok(Err(broken)) => Answer::NoConnection { detail: broken },
-            Err(_) => Answer::TimedOut { seconds: limit.as_secs() },
+    async fn probe(&self, clock: &Clock, probe: ProbeRequest<'_>) -> ProbeReply {
+        let limit = probe.timeout();
+        let passed = send_to(&self.cluster, self.server, self.client, &probe);
+        let response = match clock.timeout(limit, passed).await {
+            Ok(Ok(response)) => ProbeResult::Response(to_response(response)),
+            Ok(Err(error)) => ProbeResult::NoConnection { detail: error },
+            Err(_) => ProbeResult::TimedOut { seconds: limit.as_secs() },
         };
-        Asked { answer, wrong_name: false }
+        ProbeReply { answer: response, wrong_name: false }
     }
 }
 
-fn response(answer: request::Answer) -> Response {
-    let (content_type, body) = match answer.payload {
+fn to_response(response: request::ServerResponse) -> Response {
+    let (content_type, body) = match response.payload {
         Payload::Json(bytes) => ("application/json", String::from_utf8_lossy(&bytes).into_owned()),
-        Payload::Text(text) if answer.audit_id => ("text/plain; charset=utf-8", text),
+        Payload::Text(text) if response.audit_id => ("text/plain; charset=utf-8", text),
         Payload::Text(text) => ("text/plain", text),
         Payload::Watch(_) => ("application/json", String::new()),
     };
-    let (status, audit_id, content_type) = (answer.code, answer.audit_id, content_type.to_owned());
+    let (status, audit_id, content_type) = (response.code, response.audit_id, content_type.to_owned());
     Response { status, http_1_1: true, audit_id, content_type, body }
 }
 
-const fn word(question: &Question<'_>) -> &'static str {
-    match question {
-        Question::Readyz => "readyz",
-        Question::FreshDial(_) => "dial",
-        Question::Healthz(_) => "healthz",
-        Question::PodLog(..) => "log",
+const fn probe_name(probe: &ProbeRequest<'_>) -> &'static str {
+    match probe {
+        ProbeRequest::Readyz => "readyz",
+        ProbeRequest::FreshDial(_) => "dial",
+        ProbeRequest::Healthz(_) => "healthz",
+        ProbeRequest::PodLog(..) => "log",
     }
 }
 
-impl Served for Question<'_> {
-    type Answer = request::Answer;
+impl ServerCall for ProbeRequest<'_> {
+    type Response = request::ServerResponse;
 
     fn is_mutating(&self) -> bool {
         false
     }
 
-    fn without_effect(&self, inner: &mut Inner, way: &Passage<'_>, code: u16, at: Timestamp) {
-        note(inner, way, word(self), code, at);
+    fn trace_without_effect(&self, inner: &mut Inner, passage: &ServerLink<'_>, code: u16, at: Timestamp) {
+        trace_read(inner, passage, probe_name(self), code, at);
     }
 
-    fn serve(&self, inner: &mut Inner, way: &Passage<'_>, at: Timestamp) -> request::Answer {
-        let answer = match self {
-            Self::Readyz => inner.readyz(way.server),
-            Self::FreshDial(node) => inner.proxied(way.server, node, UNSERVED_PATH, true),
-            Self::Healthz(node) => inner.proxied(way.server, node, "healthz", false),
+    fn serve(&self, inner: &mut Inner, passage: &ServerLink<'_>, at: Timestamp) -> request::ServerResponse {
+        let response = match self {
+            Self::Readyz => inner.readyz(passage.server),
+            Self::FreshDial(node) => inner.proxied(passage.server, node, UNSERVED_PATH, true),
+            Self::Healthz(node) => inner.proxied(passage.server, node, "healthz", false),
             // These kubelets keep no logs, and say so.
-            Self::PodLog(node, _) => inner.proxied(way.server, node, "containerLogs", false),
+            Self::PodLog(node, _) => inner.proxied(passage.server, node, "containerLogs", false),
         };
-        note(inner, way, word(self), answer.code, at);
-        answer
+        trace_read(inner, passage, probe_name(self), response.code, at);
+        response
     }
 
-    fn refused(&self, refusal: Refusal) -> request::Answer {
+    fn error_response(&self, refusal: StatusError) -> request::ServerResponse {
         refusal.into()
     }
 
-    fn delay(answer: &request::Answer) -> Option<Duration> {
-        answer.delay
+    fn delay(response: &request::ServerResponse) -> Option<Duration> {
+        response.delay
     }
 }

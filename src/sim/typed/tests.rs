@@ -9,15 +9,15 @@ use maint_core::api::record::{Maintenance, MaintenanceSpec};
 use maint_core::config::Settings;
 use maint_core::facts::{Facts, Node, Source as _};
 use maint_engine::client::{ClientError, Failover};
-use maint_engine::drive::{KubeRecords, KubeWatches, Records as _, Watched, Watches, Wishes as _};
-use maint_engine::execute::{Calls, Form, KubeCalls, RECORDS, REPORTS, WriteError};
+use maint_engine::controller::{KubeRecords, KubeWatches, RebootRequests as _, Records as _, WatchTarget, Watches};
+use maint_engine::execute::{BodyFormat, Calls, KubeCalls, RECORDS, REPORTS, WriteError};
 use maint_engine::observe::{KubeReader, Observer};
 use maint_engine::ports::{Observe as _, PageRequest, Reader as _, Servers, Wanted};
 use maint_engine::runtime::Clock;
 use serde_json::{Value, json};
 
 use super::*;
-use crate::apiserver::proxy::Cell;
+use crate::apiserver::proxy::KubeletPath;
 use crate::apiserver::{ObjectKey, object};
 use crate::cluster::fixture;
 use crate::faults::Fault;
@@ -32,8 +32,8 @@ fn cluster() -> (Arc<Cluster>, Clock) {
     (cluster, Clock::simulated(start))
 }
 
-fn ways(cluster: &Arc<Cluster>, clock: &Clock) -> Ways {
-    Ways::new(Arc::clone(cluster), "maint-1", vec![0, 1, 2], clock.clone())
+fn endpoints(cluster: &Arc<Cluster>, clock: &Clock) -> ApiEndpoints {
+    ApiEndpoints::new(Arc::clone(cluster), "maint-1", vec![0, 1, 2], clock.clone())
 }
 
 fn client(cluster: &Arc<Cluster>) -> kube::Client {
@@ -53,17 +53,17 @@ impl Servers for KubeServers {
 /// Everything that can be observed, through the typed ports and through the real client.
 async fn observed(cluster: &Arc<Cluster>, clock: &Clock) -> (Facts, Facts) {
     let settings = Arc::new(Settings::default());
-    let wanted =
-        Wanted { sources: SourceId::ALL.iter().copied().collect(), target: Some("n1".to_owned()), every_pair: false };
+    let expected =
+        Wanted { sources: SourceId::ALL.iter().copied().collect(), target: Some("n1".to_owned()), all_paths: false };
     let typed = Observer::new(
-        TypedReader::new(ways(cluster, clock), Arc::default()),
+        TypedReader::new(endpoints(cluster, clock), Arc::default()),
         TypedServers::new(Arc::clone(cluster), "maint-1"),
         Arc::clone(&settings),
         clock.clone(),
     );
     let reader = KubeReader::new(client(cluster), clock.clone());
     let real = Observer::new(reader, KubeServers(Arc::clone(cluster)), settings, clock.clone());
-    tokio::join!(typed.observe(&wanted), real.observe(&wanted))
+    tokio::join!(typed.observe(&expected), real.observe(&expected))
 }
 
 /// What broke has other words in the real client.
@@ -72,7 +72,7 @@ fn text(facts: &Facts) -> String {
 }
 
 #[tokio::test(start_paused = true)]
-async fn every_source_says_what_the_real_client_says() {
+async fn every_source_matches_the_real_client() {
     type Change = fn(&mut Inner);
     let rows: [(&str, Change); 6] = [
         ("healthy", |_| {}),
@@ -80,8 +80,8 @@ async fn every_source_says_what_the_real_client_says() {
         ("a server says nothing", |inner| inner.servers[2].cut = crate::apiserver::http::Cut::Hang),
         ("a server is not ready", |inner| inner.servers[1].ready = false),
         ("a path is cut", |inner| {
-            inner.cells.insert((1, "n3".to_owned()), Cell::Cut);
-            inner.cells.insert((0, "n2".to_owned()), Cell::CutLiveKept);
+            inner.paths.insert((1, "n3".to_owned()), KubeletPath::Cut);
+            inner.paths.insert((0, "n2".to_owned()), KubeletPath::PooledOnly);
         }),
         ("a bad object", |inner| {
             inner.store.edit(&ObjectKey::node("n2"), |node| node["spec"]["unschedulable"] = json!("maybe"));
@@ -96,7 +96,7 @@ async fn every_source_says_what_the_real_client_says() {
 }
 
 /// kured on two nodes, a pod of ours, and a stranger in each of their namespaces.
-fn seed_kured_and_our_pods(inner: &mut Inner) {
+fn seed_kured_and_maint_pods(inner: &mut Inner) {
     let at = "2026-11-30T02:00:00Z".parse().expect("a time");
     let daemon_set = json!({"apiVersion": "apps/v1", "kind": "DaemonSet",
         "metadata": {"name": "kured", "namespace": "kube-system"},
@@ -125,9 +125,9 @@ fn seed_kured_and_our_pods(inner: &mut Inner) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn pods_of_kured_and_our_own_are_found_by_their_labels() {
+async fn finds_kured_and_maint_pods_by_label() {
     let (cluster, clock) = cluster();
-    seed_kured_and_our_pods(&mut cluster.lock());
+    seed_kured_and_maint_pods(&mut cluster.lock());
     let (typed, real) = Box::pin(observed(&cluster, &clock)).await;
     assert_eq!(text(&typed), text(&real));
     let kured: Vec<&str> = typed.kured_pods.good().map(|pod| pod.metadata.name.as_str()).collect();
@@ -136,7 +136,7 @@ async fn pods_of_kured_and_our_own_are_found_by_their_labels() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_read_says_what_the_real_client_is_told() {
+async fn reads_match_the_real_client() {
     use crate::apiserver::http::Cut;
 
     let (cluster, clock) = cluster();
@@ -145,7 +145,7 @@ async fn a_read_says_what_the_real_client_is_told() {
         let path = if kind == "Maintenance" { RECORDS } else { REPORTS };
         let object = json!({"apiVersion": "maint.dev/v1alpha1", "kind": kind, "metadata": {"name": name},
             "spec": {"nodeName": "n1", "kind": "window"}});
-        calls.call(Method::POST, path, Form::Json, object).await.expect("it is made");
+        calls.call(Method::POST, path, BodyFormat::Json, object).await.expect("it is made");
     }
     let paths = [
         RECORDS.to_owned(),
@@ -162,7 +162,7 @@ async fn a_read_says_what_the_real_client_is_told() {
     for (row, cut) in [("up", Cut::No), ("refused", Cut::Refuse), ("silent", Cut::Hang)] {
         (0..3).for_each(|server| cluster.cut(server, cut));
         for path in &paths {
-            let found = [calls.read(path).await, TypedCalls::new(ways(&cluster, &clock)).read(path).await];
+            let found = [calls.read(path).await, TypedCalls::new(endpoints(&cluster, &clock)).read(path).await];
             let found = found.map(|read| match read {
                 Ok(document) => Ok(Value::clone(&document)),
                 // What broke has other words in the real client.
@@ -177,31 +177,31 @@ async fn a_read_says_what_the_real_client_is_told() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_wish_is_written_once() {
+async fn reboot_request_is_created_once() {
     let (cluster, clock) = cluster();
-    let typed = TypedRecords::new(ways(&cluster, &clock), Arc::default());
+    let typed = TypedRecords::new(endpoints(&cluster, &clock), Arc::default());
     let real = KubeRecords::new(client(&cluster), clock);
     let record = |name: &str| {
         let spec = MaintenanceSpec { node_name: "n1".to_owned(), ..MaintenanceSpec::default() };
         Maintenance::new(name, spec)
     };
-    for (row, wishes, wanted) in [
-        ("new", real.wish(&record("a")).await, true),
-        ("the same, typed", typed.wish(&record("a")).await, false),
-        ("new, typed", typed.wish(&record("b")).await, true),
-        ("the same", real.wish(&record("b")).await, false),
+    for (row, created, expected) in [
+        ("new", real.create_request(&record("a")).await, true),
+        ("the same, typed", typed.create_request(&record("a")).await, false),
+        ("new, typed", typed.create_request(&record("b")).await, true),
+        ("the same", real.create_request(&record("b")).await, false),
     ] {
-        assert_eq!(wishes, Ok(wanted), "{row}");
+        assert_eq!(created, Ok(expected), "{row}");
     }
     let (typed, real) = (typed.list(true).await, real.list(true).await);
     assert_eq!(typed.map(|all| format!("{all:?}")), real.map(|all| format!("{all:?}")));
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_object_is_decoded_once_a_change() {
+async fn object_is_decoded_once_per_change() {
     let (cluster, clock) = cluster();
     let decoded = Arc::new(Decoded::default());
-    let reader = TypedReader::new(ways(&cluster, &clock), Arc::clone(&decoded));
+    let reader = TypedReader::new(endpoints(&cluster, &clock), Arc::clone(&decoded));
     let request = PageRequest {
         spec: &Node::SPEC,
         namespace: None,
@@ -244,7 +244,7 @@ async fn an_object_is_decoded_once_a_change() {
         change(&mut cluster.lock());
         let page = reader.list_page::<Node>(&request).await.expect(row);
         assert_eq!((decoded.count(), page.items.len()), (count, length), "{row}");
-        let fresh = TypedReader::new(ways(&cluster, &clock), Arc::default());
+        let fresh = TypedReader::new(endpoints(&cluster, &clock), Arc::default());
         assert_eq!(page.items, fresh.list_page::<Node>(&request).await.expect(row).items, "{row}");
     }
 }
@@ -254,8 +254,8 @@ type Outcome = (Result<Value, WriteError>, Option<String>, u64);
 
 async fn outcome(calls: &impl Calls, cluster: &Arc<Cluster>, write: &Write) -> Outcome {
     let (method, path, form, body) = write;
-    let answer = calls.call(method.clone(), path, *form, body.clone()).await;
-    let answer = match answer {
+    let response = calls.call(method.clone(), path, *form, body.clone()).await;
+    let response = match response {
         // The typed shell gives no details of a success.
         Ok(found) if object::text(&found, "/kind") == "Status" => Ok(Value::Null),
         Ok(found) => Ok(Value::clone(&found)),
@@ -264,10 +264,10 @@ async fn outcome(calls: &impl Calls, cluster: &Arc<Cluster>, write: &Write) -> O
     };
     let inner = cluster.lock();
     let step = |step: &Step| format!("{} {:?} {:?}", step.line(), step.body, step.changes);
-    (answer, inner.trace.steps().last().map(step), inner.faults.writes("maint-1"))
+    (response, inner.trace.steps().last().map(step), inner.faults.writes("maint-1"))
 }
 
-type Write = (Method, String, Form, Value);
+type Write = (Method, String, BodyFormat, Value);
 
 /// Writes of every kind, and how a real API server refuses them.
 fn all_writes() -> Vec<(&'static str, Write)> {
@@ -293,23 +293,41 @@ fn all_writes() -> Vec<(&'static str, Write)> {
     let eviction = |name: &str| json!({"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": name}});
     let evict = |name: &str| format!("/api/v1/namespaces/default/pods/{name}/eviction");
     vec![
-        ("a cordon", (Method::PATCH, node("n1"), Form::Merge, cordon(None))),
-        ("a stale cordon", (Method::PATCH, node("n1"), Form::Merge, cordon(Some("1")))),
-        ("no such node", (Method::PATCH, node("n9"), Form::Merge, cordon(None))),
-        ("a record", (Method::POST, RECORDS.to_owned(), Form::Json, record.clone())),
-        ("without a name", (Method::POST, RECORDS.to_owned(), Form::Json, unnamed)),
-        ("a status of nothing", (Method::PUT, format!("{RECORDS}/a/status"), Form::Json, record)),
-        ("a lock", (Method::PATCH, lock("agent"), Form::Patch, set(Some("a"), json!({"op": "add", "value": "b"})))),
-        ("a free lock", (Method::PATCH, lock("open"), Form::Patch, set(None, json!({"op": "add", "value": "b"})))),
-        ("a lock given back", (Method::PATCH, lock("agent"), Form::Patch, set(Some("a"), json!({"op": "remove"})))),
-        ("another's lock", (Method::PATCH, lock("agent"), Form::Patch, set(None, json!({"op": "add", "value": "b"})))),
-        ("no such lock", (Method::PATCH, lock("x"), Form::Patch, set(None, json!({"op": "add", "value": "b"})))),
-        ("an Event", (Method::POST, format!("{events}?fieldManager=maint"), Form::Json, event)),
-        ("an Event that is gone", (Method::PATCH, format!("{events}/x"), Form::Merge, json!({"series": {"count": 2}}))),
-        ("an eviction by a budget", (Method::POST, evict("guarded-0"), Form::Json, eviction("guarded-0"))),
-        ("an eviction of nothing", (Method::POST, evict("x"), Form::Json, eviction("x"))),
-        ("a deletion", (Method::DELETE, "/api/v1/namespaces/default/pods/guarded-0".to_owned(), Form::Json, json!({}))),
-        ("no such kind", (Method::POST, "/apis/x.io/v1/things".to_owned(), Form::Json, json!({}))),
+        ("a cordon", (Method::PATCH, node("n1"), BodyFormat::Merge, cordon(None))),
+        ("a stale cordon", (Method::PATCH, node("n1"), BodyFormat::Merge, cordon(Some("1")))),
+        ("no such node", (Method::PATCH, node("n9"), BodyFormat::Merge, cordon(None))),
+        ("a record", (Method::POST, RECORDS.to_owned(), BodyFormat::Json, record.clone())),
+        ("without a name", (Method::POST, RECORDS.to_owned(), BodyFormat::Json, unnamed)),
+        ("a status of nothing", (Method::PUT, format!("{RECORDS}/a/status"), BodyFormat::Json, record)),
+        (
+            "a lock",
+            (Method::PATCH, lock("agent"), BodyFormat::Patch, set(Some("a"), json!({"op": "add", "value": "b"}))),
+        ),
+        (
+            "a free lock",
+            (Method::PATCH, lock("open"), BodyFormat::Patch, set(None, json!({"op": "add", "value": "b"}))),
+        ),
+        (
+            "a lock given back",
+            (Method::PATCH, lock("agent"), BodyFormat::Patch, set(Some("a"), json!({"op": "remove"}))),
+        ),
+        (
+            "another's lock",
+            (Method::PATCH, lock("agent"), BodyFormat::Patch, set(None, json!({"op": "add", "value": "b"}))),
+        ),
+        ("no such lock", (Method::PATCH, lock("x"), BodyFormat::Patch, set(None, json!({"op": "add", "value": "b"})))),
+        ("an Event", (Method::POST, format!("{events}?fieldManager=maint"), BodyFormat::Json, event)),
+        (
+            "an Event that is gone",
+            (Method::PATCH, format!("{events}/x"), BodyFormat::Merge, json!({"series": {"count": 2}})),
+        ),
+        ("an eviction by a budget", (Method::POST, evict("guarded-0"), BodyFormat::Json, eviction("guarded-0"))),
+        ("an eviction of nothing", (Method::POST, evict("x"), BodyFormat::Json, eviction("x"))),
+        (
+            "a deletion",
+            (Method::DELETE, "/api/v1/namespaces/default/pods/guarded-0".to_owned(), BodyFormat::Json, json!({})),
+        ),
+        ("no such kind", (Method::POST, "/apis/x.io/v1/things".to_owned(), BodyFormat::Json, json!({}))),
     ]
 }
 
@@ -334,7 +352,7 @@ fn guard_a_pod(inner: &mut Inner) {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_write_comes_to_the_same_as_with_the_real_client() {
+async fn writes_match_the_real_client() {
     let faults = [
         None,
         Some(Fault::Refuse(409)),
@@ -343,7 +361,7 @@ async fn a_write_comes_to_the_same_as_with_the_real_client() {
         Some(Fault::Refuse(503)),
         Some(Fault::Refuse(504)),
         Some(Fault::LoseRequest),
-        Some(Fault::LoseAnswer),
+        Some(Fault::LoseResponse),
         Some(Fault::HangBefore),
         Some(Fault::HangAfter),
         Some(Fault::Delay(Duration::from_secs(3))),
@@ -360,7 +378,7 @@ async fn a_write_comes_to_the_same_as_with_the_real_client() {
                     cluster.lock().faults.on_write("maint-1", 1, fault);
                 }
                 found.push(if typed {
-                    outcome(&TypedCalls::new(ways(&cluster, &clock)), &cluster, &write).await
+                    outcome(&TypedCalls::new(endpoints(&cluster, &clock)), &cluster, &write).await
                 } else {
                     outcome(&KubeCalls::new(client(&cluster), clock), &cluster, &write).await
                 });
@@ -371,20 +389,20 @@ async fn a_write_comes_to_the_same_as_with_the_real_client() {
         }
     }
     assert_eq!(rows, 204);
-    let wanted = ["conflict", "invalid", "not-found", "refused", "server", "timeout", "transport", "written"];
-    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), wanted);
+    let expected = ["conflict", "invalid", "not-found", "refused", "server", "timeout", "transport", "written"];
+    assert_eq!(kinds.into_iter().collect::<Vec<_>>(), expected);
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_watch_tells_what_the_real_client_is_told() {
+async fn watches_match_the_real_client() {
     use futures_util::StreamExt as _;
 
     let (cluster, clock) = cluster();
     let watches: [Box<dyn Watches>; 2] =
-        [Box::new(KubeWatches::new(client(&cluster))), Box::new(TypedWatches::new(ways(&cluster, &clock)))];
+        [Box::new(KubeWatches::new(client(&cluster))), Box::new(TypedWatches::new(endpoints(&cluster, &clock)))];
     let agent = ObjectKey::new("apps", "daemonsets", "kube-system", "agent");
-    for watched in [Watched::Node("n2".to_owned()), Watched::Records, Watched::DaemonSets] {
-        let mut told = Vec::new();
+    for watched in [WatchTarget::Node("n2".to_owned()), WatchTarget::Records, WatchTarget::DaemonSets] {
+        let mut received = Vec::new();
         for watch in &watches {
             let changes = watch.open(&watched, Duration::from_secs(40)).await.expect("it opens");
             cluster.lock().store.edit(&ObjectKey::node("n2"), |node| {
@@ -393,15 +411,15 @@ async fn a_watch_tells_what_the_real_client_is_told() {
             });
             cluster.lock().store.edit(&ObjectKey::node("n3"), |node| object::annotate(node, "not", "watched"));
             cluster.lock().store.edit(&agent, |agent| object::annotate(agent, "lock", "n1"));
-            let begun = clock.now();
+            let started = clock.now();
             let all: Vec<_> = changes.map(|change| change.expect("whole")).collect().await;
-            assert_eq!(clock.now().duration_since(begun).as_secs(), 40, "the server ends it");
-            told.push(all);
+            assert_eq!(clock.now().duration_since(started).as_secs(), 40, "the server ends it");
+            received.push(all);
         }
-        assert_eq!(told[1], told[0], "{watched:?}");
-        assert_eq!(told[0].is_empty(), watched == Watched::Records, "{watched:?}");
+        assert_eq!(received[1], received[0], "{watched:?}");
+        assert_eq!(received[0].is_empty(), watched == WatchTarget::Records, "{watched:?}");
     }
-    let cut = watches[1].open(&Watched::Records, Duration::from_secs(40)).await.expect("it opens");
+    let cut = watches[1].open(&WatchTarget::Records, Duration::from_secs(40)).await.expect("it opens");
     cluster.drop_watches(0);
     let all: Vec<_> = cut.collect().await;
     assert!(matches!(all.as_slice(), [Err(_)]), "{all:?}");

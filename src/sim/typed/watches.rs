@@ -8,34 +8,35 @@ use std::time::Duration;
 use futures_util::Stream;
 use futures_util::future::BoxFuture;
 use jiff::Timestamp;
-use maint_engine::drive::{Changed, Changes, Watched, Watches};
+use maint_engine::controller::{WatchEvent, WatchEvents, WatchTarget, Watches};
 
-use super::{Ways, note};
-use crate::apiserver::Refusal;
+use super::{ApiEndpoints, trace_read};
+use crate::apiserver::StatusError;
 use crate::apiserver::http::Inner;
-use crate::apiserver::passage::{Passage, Served};
+use crate::apiserver::link::{ServerCall, ServerLink};
 use crate::apiserver::select::{Fields, Labels, selectable};
 use crate::apiserver::watch::{WatchRequest, WatchStream};
 
 /// Opens watches.
-pub struct TypedWatches(Ways);
+pub struct TypedWatches(ApiEndpoints);
 
 impl TypedWatches {
     /// Watches by these ways.
     #[must_use]
-    pub const fn new(ways: Ways) -> Self {
-        Self(ways)
+    pub const fn new(endpoints: ApiEndpoints) -> Self {
+        Self(endpoints)
     }
 }
 
 impl Watches for TypedWatches {
-    fn open(&self, watched: &Watched, limit: Duration) -> BoxFuture<'static, Result<Changes, String>> {
-        let (ways, opening) = (self.0.clone(), Opening { watched: watched.clone(), limit });
+    fn open(&self, watched: &WatchTarget, limit: Duration) -> BoxFuture<'static, Result<WatchEvents, String>> {
+        let (endpoints, opening) = (self.0.clone(), OpenWatch { watched: watched.clone(), limit });
         Box::pin(async move {
-            let opened = ways.pass_with(&opening, |server, answer| answer.map(|opened| (server, opened))).await?;
+            let opened =
+                endpoints.send_with(&opening, |server, response| response.map(|opened| (server, opened))).await?;
             let (server, (request, stream)) = opened.map_err(|refusal| format!("answer {}", refusal.code()))?;
-            let changes: Changes =
-                Box::pin(Typed(WatchStream::new(Arc::clone(&ways.cluster), server, stream, request)));
+            let changes: WatchEvents =
+                Box::pin(Typed(WatchStream::new(Arc::clone(&endpoints.cluster), server, stream, request)));
             Ok(changes)
         })
     }
@@ -45,7 +46,7 @@ impl Watches for TypedWatches {
 struct Typed(WatchStream);
 
 impl Stream for Typed {
-    type Item = Result<Changed, String>;
+    type Item = Result<WatchEvent, String>;
 
     fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
         loop {
@@ -55,7 +56,7 @@ impl Stream for Typed {
                 Poll::Ready(Some(Err(error))) => return Poll::Ready(Some(Err(error.to_string()))),
                 // What names no object, such as an error, tells nothing.
                 Poll::Ready(Some(Ok((kind, object)))) => {
-                    if let Some(changed) = Changed::of(&object, kind == "DELETED") {
+                    if let Some(changed) = WatchEvent::of(&object, kind == "DELETED") {
                         return Poll::Ready(Some(Ok(changed)));
                     }
                 }
@@ -65,36 +66,42 @@ impl Stream for Typed {
 }
 
 /// A watch to be opened.
-struct Opening {
-    watched: Watched,
+struct OpenWatch {
+    watched: WatchTarget,
     limit: Duration,
 }
 
-impl Opening {
+impl OpenWatch {
     const fn resource(&self) -> (&'static str, &'static str, &'static str) {
         match self.watched {
-            Watched::Records => ("maint.dev", "v1alpha1", "maintenances"),
-            Watched::ApiServers => ("discovery.k8s.io", "v1", "endpointslices"),
-            Watched::Node(_) => ("", "v1", "nodes"),
-            Watched::PodsOn(_) => ("", "v1", "pods"),
-            Watched::Budgets => ("policy", "v1", "poddisruptionbudgets"),
-            Watched::DaemonSets => ("apps", "v1", "daemonsets"),
-            Watched::SlicesIn(_) => ("discovery.k8s.io", "v1", "endpointslices"),
+            WatchTarget::Records => ("maint.dev", "v1alpha1", "maintenances"),
+            WatchTarget::ApiServers => ("discovery.k8s.io", "v1", "endpointslices"),
+            WatchTarget::Node(_) => ("", "v1", "nodes"),
+            WatchTarget::PodsOn(_) => ("", "v1", "pods"),
+            WatchTarget::Budgets => ("policy", "v1", "poddisruptionbudgets"),
+            WatchTarget::DaemonSets => ("apps", "v1", "daemonsets"),
+            WatchTarget::SlicesIn(_) => ("discovery.k8s.io", "v1", "endpointslices"),
         }
     }
 
-    fn answer(&self, inner: &Inner) -> Result<WatchRequest, Refusal> {
+    fn respond(&self, inner: &Inner) -> Result<WatchRequest, StatusError> {
         let (group, version, resource) = self.resource();
-        let kind = inner.store.kinds().find(group, version, resource).cloned().ok_or(Refusal::UnknownPath)?;
+        let kind = inner.store.kinds().find(group, version, resource).cloned().ok_or(StatusError::UnknownPath)?;
         let fields = match &self.watched {
-            Watched::Records | Watched::DaemonSets | Watched::Budgets | Watched::SlicesIn(_) => String::new(),
-            Watched::PodsOn(node) => format!("spec.nodeName={node}"),
-            Watched::ApiServers => "metadata.name=kubernetes".to_owned(),
-            Watched::Node(name) => format!("metadata.name={name}"),
+            WatchTarget::Records | WatchTarget::DaemonSets | WatchTarget::Budgets | WatchTarget::SlicesIn(_) => {
+                String::new()
+            }
+            WatchTarget::PodsOn(node) => format!("spec.nodeName={node}"),
+            WatchTarget::ApiServers => "metadata.name=kubernetes".to_owned(),
+            WatchTarget::Node(name) => format!("metadata.name={name}"),
         };
         Ok(WatchRequest {
             kind,
-            namespace: if let Watched::SlicesIn(namespace) = &self.watched { namespace.clone() } else { String::new() },
+            namespace: if let WatchTarget::SlicesIn(namespace) = &self.watched {
+                namespace.clone()
+            } else {
+                String::new()
+            },
             labels: Labels::default(),
             fields: Fields::parse(&fields, selectable(group, resource))?,
             from: None,
@@ -105,27 +112,27 @@ impl Opening {
     }
 }
 
-impl Served for Opening {
+impl ServerCall for OpenWatch {
     /// What to watch, and the number of the server's streams.
-    type Answer = Result<(WatchRequest, u64), Refusal>;
+    type Response = Result<(WatchRequest, u64), StatusError>;
 
     fn is_mutating(&self) -> bool {
         false
     }
 
-    fn without_effect(&self, inner: &mut Inner, way: &Passage<'_>, code: u16, at: Timestamp) {
-        note(inner, way, self.resource().2, code, at);
+    fn trace_without_effect(&self, inner: &mut Inner, passage: &ServerLink<'_>, code: u16, at: Timestamp) {
+        trace_read(inner, passage, self.resource().2, code, at);
     }
 
-    fn serve(&self, inner: &mut Inner, way: &Passage<'_>, at: Timestamp) -> Self::Answer {
-        let stream = inner.servers.get(way.server).map_or(0, |server| server.stream);
-        let answer = self.answer(inner).map(|request| (request, stream));
-        let code = answer.as_ref().map_or_else(Refusal::code, |_| 200);
-        note(inner, way, self.resource().2, code, at);
-        answer
+    fn serve(&self, inner: &mut Inner, passage: &ServerLink<'_>, at: Timestamp) -> Self::Response {
+        let stream = inner.servers.get(passage.server).map_or(0, |server| server.watch_epoch);
+        let response = self.respond(inner).map(|request| (request, stream));
+        let code = response.as_ref().map_or_else(StatusError::code, |_| 200);
+        trace_read(inner, passage, self.resource().2, code, at);
+        response
     }
 
-    fn refused(&self, refusal: Refusal) -> Self::Answer {
+    fn error_response(&self, refusal: StatusError) -> Self::Response {
         Err(refusal)
     }
 }

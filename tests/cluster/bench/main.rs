@@ -51,14 +51,14 @@ fn trial(cluster: &Shared, name: String, reset: bool, run: impl Fn(Arc<Cluster>)
     Trial::test(name, move || {
         let cluster = cluster.get().ok_or("there is no cluster")?;
         let future = run(cluster.clone());
-        let answer = cluster.run_inside(async move {
-            tokio::time::timeout(CELL.length, future)
+        let result = cluster.run_inside(async move {
+            tokio::time::timeout(CELL.duration, future)
                 .await
-                .unwrap_or_else(|_| Err(anyhow!("limit `{}` of {} s reached", CELL.name, CELL.length.as_secs())))
+                .unwrap_or_else(|_| Err(anyhow!("limit `{}` of {} s reached", CELL.name, CELL.duration.as_secs())))
         });
         // Also after a failure: else the next trial takes the holder of an old Lease for its leader.
         let again = cluster.clone();
         let reset = if reset { cluster.run_inside(async move { again.reset().await }).flatten() } else { Ok(()) };
-        answer.flatten().and(reset.context("reset")).map_err(|error| Failed::from(format!("{error:#}")))
+        result.flatten().and(reset.context("reset")).map_err(|error| Failed::from(format!("{error:#}")))
     })
 }

@@ -32,9 +32,9 @@ pub async fn thousand_nodes(cluster: Arc<Cluster>) -> Result<()> {
     measured.and(kwok::remove(&cluster).await)
 }
 
-fn maint(cluster: &Cluster, words: &[&str]) -> Result<Command> {
+fn maint(cluster: &Cluster, arguments: &[&str]) -> Result<Command> {
     let mut command = Command::new(cluster.maint_binary());
-    command.env("KUBECONFIG", cluster.kubeconfig_path()).args(words).args(["-o", "json"]).stdout(Stdio::piped());
+    command.env("KUBECONFIG", cluster.kubeconfig_path()).args(arguments).args(["-o", "json"]).stdout(Stdio::piped());
     Ok(command)
 }
 
@@ -44,18 +44,18 @@ async fn sweep(cluster: &Cluster) -> Result<()> {
     let mut child = cluster.spawn_in_hub(maint(cluster, &["matrix", "--watch", "--every", "1h"])?).await?;
     let id = child.id().context("maint has ended")?;
     let mut lines = BufReader::new(child.stdout.take().context("no output")?).lines();
-    let (mut most, mut sample) = (0, tokio::time::interval(SAMPLE_EVERY));
+    let (mut peak, mut sample) = (0, tokio::time::interval(SAMPLE_EVERY));
     let line = loop {
         tokio::select! {
             line = lines.next_line() => break line?.context("no report")?,
-            _ = sample.tick() => most = most.max(sockets(id)?),
+            _ = sample.tick() => peak = peak.max(sockets(id)?),
         }
     };
     let seconds = start.elapsed().as_secs_f64();
     let report: Value = serde_json::from_str(&line)?;
     ensure!(report["counts"]["green"] == 3_000, "{}: {}", report["counts"], report["suspects"][0]["what"]);
     // Each request has a connection of its own; the sockets that stay are no probes.
-    let in_flight = most.saturating_sub(sockets(id)?);
+    let in_flight = peak.saturating_sub(sockets(id)?);
     println!("\nfigure matrix.3x1000.seconds {seconds:.1} s");
     println!("figure matrix.3x1000.cpu_s {:.1} s", cpu::of_process(id)?);
     println!("figure matrix.3x1000.rss_mib {:.1} MiB", memory::resident(id, "VmHWM")?);

@@ -59,7 +59,7 @@ pub async fn maint(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> 
 
 /// What `maint check` answered, for programs and for people.
 #[derive(Debug)]
-struct Answer {
+struct CheckOutput {
     pub exit: i32,
     report: Value,
     text: String,
@@ -67,7 +67,7 @@ struct Answer {
 
 /// What a gate is expected to say.
 #[derive(Clone, Copy)]
-struct Wanted {
+struct ExpectedFinding {
     gate: &'static str,
     reason: &'static str,
     object: &'static str,
@@ -77,18 +77,18 @@ struct Wanted {
 }
 
 /// Runs `maint check` twice at once, with `-o json` and for people. Both must say the same.
-async fn check(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<Answer> {
+async fn check(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<CheckOutput> {
     let arguments = [&["check"], arguments].concat();
-    let documented = [arguments.as_slice(), &["-o", "json"]].concat();
+    let json_arguments = [arguments.as_slice(), &["-o", "json"]].concat();
     let (text, json) =
-        tokio::try_join!(maint(cluster, kubeconfig, &arguments), maint(cluster, kubeconfig, &documented))?;
+        tokio::try_join!(maint(cluster, kubeconfig, &arguments), maint(cluster, kubeconfig, &json_arguments))?;
     ensure!(text.exit == json.exit, "exit {} for people, {} for programs: {text:?}", text.exit, json.exit);
     ensure!(text.stderr.is_empty() && json.stderr.is_empty(), "talk: {} {}", text.stderr, json.stderr);
     let report = serde_json::from_str(&json.stdout).with_context(|| format!("no report: {json:?}"))?;
-    Ok(Answer { exit: text.exit, report, text: text.stdout })
+    Ok(CheckOutput { exit: text.exit, report, text: text.stdout })
 }
 
-impl Answer {
+impl CheckOutput {
     /// The findings of the first (or only) node.
     fn findings(&self) -> &[Value] {
         self.report["nodes"][0]["findings"].as_array().map_or(&[], Vec::as_slice)
@@ -109,23 +109,23 @@ impl Answer {
 
     /// Exactly the wanted gates have this status, no gate has the other one that stops, and each says its reason and
     /// shows its evidence, to programs and to people.
-    fn expect(&self, exit: i32, status: &str, other: &str, wanted: &[Wanted]) -> Result<()> {
-        self.stops(exit, other)?;
-        let mut gates: Vec<_> = wanted.iter().map(|wanted| wanted.gate).collect();
+    fn expect(&self, exit: i32, status: &str, other: &str, expected: &[ExpectedFinding]) -> Result<()> {
+        self.expect_exit(exit, other)?;
+        let mut gates: Vec<_> = expected.iter().map(|expected| expected.gate).collect();
         gates.dedup();
         ensure!(self.gates(status) == gates, "{status}: {:?}, wanted {gates:?}:\n{}", self.gates(status), self.text);
-        wanted.iter().try_for_each(|wanted| self.shows(wanted))
+        expected.iter().try_for_each(|expected| self.expect_finding(expected))
     }
 
     /// The exit code, and that no gate has this status.
-    fn stops(&self, exit: i32, never: &str) -> Result<()> {
+    fn expect_exit(&self, exit: i32, never: &str) -> Result<()> {
         ensure!(self.exit == exit, "exit {}, wanted {exit}:\n{}", self.exit, self.text);
         ensure!(self.gates(never).is_empty(), "{never}: {:?}:\n{}", self.gates(never), self.text);
         Ok(())
     }
 
-    fn shows(&self, wanted: &Wanted) -> Result<()> {
-        let Wanted { gate, reason, object, field, value } = *wanted;
+    fn expect_finding(&self, expected: &ExpectedFinding) -> Result<()> {
+        let ExpectedFinding { gate, reason, object, field, value } = *expected;
         let finding = self.finding(gate)?;
         ensure!(finding["reason"] == reason, "{gate} says {}, wanted {reason}:\n{}", finding["reason"], self.text);
         let fits = |seen: &str| value.strip_suffix("...").map_or(seen == value, |start| seen.starts_with(start));

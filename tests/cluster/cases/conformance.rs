@@ -9,7 +9,7 @@ use super::{Case, case};
 use crate::harness::{Cluster, node_name};
 
 /// Behaviours that both servers are asked for at least.
-const AT_LEAST: usize = 110;
+const MIN_BEHAVIORS: usize = 110;
 
 pub fn cases() -> Vec<Case> {
     vec![case("conformance::real_server", real_server)]
@@ -24,7 +24,7 @@ async fn real_server(cluster: Arc<Cluster>) -> Result<()> {
         namespaces: true,
         definitions: true,
         // A server forgets revisions only when it starts anew, which is no case of its own here.
-        forgotten: None,
+        compacted_revision: None,
     };
     let found = run_all(cluster.client(1).await?.kube(), &capabilities).await;
     let failed: Vec<String> = found
@@ -32,7 +32,7 @@ async fn real_server(cluster: Arc<Cluster>) -> Result<()> {
         .filter_map(|(name, result)| result.as_ref().err().map(|failure| format!("{name}: {failure:?}")))
         .collect();
     ensure!(failed.is_empty(), "{} of {} behave otherwise:\n{}", failed.len(), found.len(), failed.join("\n"));
-    ensure!(found.len() >= AT_LEAST, "only {} behaviours were asked", found.len());
+    ensure!(found.len() >= MIN_BEHAVIORS, "only {} behaviours were asked", found.len());
     println!("figure conformance.behaviours {} behaviours", found.len());
     Ok(())
 }

@@ -11,7 +11,7 @@ use super::{Case, case};
 use crate::harness::Cluster;
 
 /// What is typed, in this order, and a part of what it must print, blanks apart.
-const TYPED: &[(&str, &str)] = &[
+const COMMANDS: &[(&str, &str)] = &[
     ("get nodes,maintenances", "node/n1 Ready control-plane,etcd"),
     ("get mnt", "n2 reboot Succeeded Proven"),
     ("get pods -A -o wide", "1/1 Running"),
@@ -35,20 +35,22 @@ async fn kubectl_works_on_it(cluster: Arc<Cluster>) -> Result<()> {
         .stdout(Stdio::piped())
         .kill_on_drop(true)
         .spawn()?;
-    let (mut lines, mut told) = (BufReader::new(demo.stdout.take().context("its output")?).lines(), String::new());
-    while !told.split_once("KUBECONFIG=").is_some_and(|(_, rest)| rest.contains("Ctrl-C ends it")) {
-        told += &lines.next_line().await?.with_context(|| format!("the demo ended: {told}"))?;
-        told.push('\n');
+    let (mut lines, mut demo_output) =
+        (BufReader::new(demo.stdout.take().context("its output")?).lines(), String::new());
+    while !demo_output.split_once("KUBECONFIG=").is_some_and(|(_, rest)| rest.contains("Ctrl-C ends it")) {
+        demo_output += &lines.next_line().await?.with_context(|| format!("the demo ended: {demo_output}"))?;
+        demo_output.push('\n');
     }
-    let kubeconfig = told.split_whitespace().find_map(|word| word.strip_prefix("KUBECONFIG=")).context("no path")?;
-    for (typed, wanted) in TYPED {
+    let kubeconfig =
+        demo_output.split_whitespace().find_map(|word| word.strip_prefix("KUBECONFIG=")).context("no path")?;
+    for (arguments, expected) in COMMANDS {
         let mut kubectl = Command::new(cluster.kubectl());
-        kubectl.args(typed.split(' ')).env_clear().env("KUBECONFIG", kubeconfig).env("HOME", home.path());
+        kubectl.args(arguments.split(' ')).env_clear().env("KUBECONFIG", kubeconfig).env("HOME", home.path());
         let output = kubectl.kill_on_drop(true).output().await?;
         let printed = String::from_utf8_lossy(&output.stdout).split_whitespace().collect::<Vec<_>>().join(" ");
         ensure!(
-            output.status.success() && printed.contains(wanted),
-            "kubectl {typed} does not say `{wanted}`: {output:?}"
+            output.status.success() && printed.contains(expected),
+            "kubectl {arguments} does not say `{expected}`: {output:?}"
         );
     }
     Ok(())

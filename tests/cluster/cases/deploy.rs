@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, anyhow, ensure};
 use http::Method;
-use maint_core::rbac::{Account, Place, Subject, grants};
+use maint_core::rbac::{Account, RbacScope, RuleTarget, permissions};
 use serde_json::{Value, json};
 
-use super::run::{NODE, ensure_rebooted, ensure_released, ensure_tidy, going, workload};
+use super::run::{NODE, ensure_cleaned_up, ensure_rebooted, ensure_released, pods_to_evict, workload};
 use super::{Case, case};
 use crate::harness::audit::{Entry, Log};
 use crate::harness::client::Client;
-use crate::harness::maint::{Maint, NAMESPACE, RECORDS, REPLICAS, wait_served};
+use crate::harness::maint::{MAINTENANCES, Maint, NAMESPACE, REPLICAS, wait_served};
 use crate::harness::objects::{self, CASE_LABEL, is_true};
 use crate::harness::wait::Limit;
 use crate::harness::{Cluster, wait};
@@ -22,8 +22,8 @@ use crate::harness::{Cluster, wait};
 pub fn cases() -> Vec<Case> {
     vec![
         case("deploy::manifests_are_accepted_without_a_warning", manifests_are_accepted),
-        case("deploy::the_service_has_the_rights_that_it_uses", rights_are_those_that_are_used),
-        case("deploy::people_have_their_verbs_and_nothing_else", people_have_their_verbs),
+        case("deploy::the_service_has_the_rights_that_it_uses", permissions_match_usage),
+        case("deploy::people_have_their_verbs_and_nothing_else", user_roles_allow_only_their_subcommands),
     ]
 }
 
@@ -41,8 +41,8 @@ pub async fn apply(cluster: &Cluster, folder: &str, flags: &[&str]) -> Result<()
         .args(["apply", "--server-side", "-k", folder])
         .args(flags);
     let output = cluster.run_in_hub(command, APPLY).await?;
-    let told = String::from_utf8_lossy(&output.stderr).into_owned();
-    ensure!(output.status.success() && told.is_empty(), "{folder}: {} {told}", output.status);
+    let text = String::from_utf8_lossy(&output.stderr).into_owned();
+    ensure!(output.status.success() && text.is_empty(), "{folder}: {} {text}", output.status);
     Ok(())
 }
 
@@ -76,8 +76,8 @@ async fn manifests_are_accepted(cluster: Arc<Cluster>) -> Result<()> {
     let privileged = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "probe" }, "spec": {
         "containers": [{ "name": "main", "image": "test", "securityContext": { "privileged": true } }] } });
     for (namespace, code) in [(NAMESPACE, 403), (objects::ACTIONS_NAMESPACE, 201)] {
-        let answer = client.post(&format!("/api/v1/namespaces/{namespace}/pods?dryRun=All"), &privileged).await?;
-        ensure!(answer.status.as_u16() == code, "{namespace}: {} {}", answer.status, answer.message());
+        let output = client.post(&format!("/api/v1/namespaces/{namespace}/pods?dryRun=All"), &privileged).await?;
+        ensure!(output.status.as_u16() == code, "{namespace}: {} {}", output.status, output.message());
     }
     let kured = client.get(KURED).await?;
     let container = &kured["spec"]["template"]["spec"]["containers"][0];
@@ -114,45 +114,45 @@ const UNUSED: &[(&str, &str, &str, &str)] = &[
 ];
 
 /// A whole reboot and a `maint check`, both with the token of the manifests' own account.
-async fn rights_are_those_that_are_used(cluster: Arc<Cluster>) -> Result<()> {
+async fn permissions_match_usage(cluster: Arc<Cluster>) -> Result<()> {
     install(&cluster).await?;
     workload(&cluster, 1).await?;
-    let mut maint = Maint::of_manifests(&cluster).await?;
+    let mut maint = Maint::from_manifests(&cluster).await?;
     let mark = cluster.audit_mark();
     // No Lease is there, as after a fresh installation: the first leader makes it.
     maint.start(REPLICAS[0], 1)?;
     maint.wait_leader(REPLICAS[0]).await?;
     maint.start(REPLICAS[1], 3)?;
-    let (before, going) = (cluster.boot_id(NODE)?, going(&cluster, NODE).await?);
-    maint.verb(1, &["reboot", NODE, "--action", "pod", "--yes", "--as", "a case"], 0).await?;
-    let name = maint.only_record().await?;
-    ensure_rebooted(&maint.record(&name).await?, &before, &cluster.boot_id(NODE)?, going.len())?;
+    let (before, going) = (cluster.boot_id(NODE)?, pods_to_evict(&cluster, NODE).await?);
+    maint.cli(1, &["reboot", NODE, "--action", "pod", "--yes", "--as", "a case"], 0).await?;
+    let name = maint.only_run().await?;
+    ensure_rebooted(&maint.get_run(&name).await?, &before, &cluster.boot_id(NODE)?, going.len())?;
     ensure_released(&cluster, NODE).await?;
-    ensure_tidy(&cluster, &maint, &name).await?;
+    ensure_cleaned_up(&cluster, &maint, &name).await?;
     let token = cluster.kubeconfig_for(NAMESPACE, "maint").await?;
     // By itself the account is no judge of kubelets; with the probe's tokens it is.
-    let told = maint.verb_of(&token, 1, &["check", "worker3", "--probe-account", "maint-probe"], 0).await?;
-    ensure!(told.contains("kubelet-reachability") && !told.contains("orbidden"), "{told}");
+    let text = maint.cli_as(&token, 1, &["check", "worker3", "--probe-account", "maint-probe"], 0).await?;
+    ensure!(text.contains("kubelet-reachability") && !text.contains("orbidden"), "{text}");
     let log = cluster.audit_since(&mark)?;
     let service = log.by(&Maint::user("maint"));
     let probe = log.by(&Maint::user("maint-probe"));
     println!("\nfigure deploy_requests_of_a_run {} requests", service.0.len());
     for (who, log) in [("the service", &service), ("the probe", &probe)] {
-        let refused = refused_for_good(log);
+        let refused = permanently_denied(log);
         ensure!(!log.0.is_empty() && refused.is_empty(), "{who} was refused of {}: {refused:?}", log.0.len());
     }
-    let odd: Vec<_> =
+    let unexpected: Vec<_> =
         probe.0.iter().filter(|entry| entry.resource != "nodes/proxy" && entry.uri != "/readyz?verbose").collect();
-    ensure!(odd.is_empty(), "the probe asked for more: {odd:?}");
+    ensure!(unexpected.is_empty(), "the probe asked for more: {unexpected:?}");
     let tokens = service.0.iter().filter(|entry| entry.resource == "serviceaccounts/token").count();
     ensure!((1..=6).contains(&tokens), "{tokens} tokens were asked for");
-    ensure_no_right_is_spare(&service)?;
+    ensure_no_unused_permission(&service)?;
     ensure_nothing_else(&token).await
 }
 
 /// What was refused and not granted by the same API server later on: one that has just started refuses everybody until
 /// it knows the roles.
-pub fn refused_for_good(log: &Log) -> Vec<&Entry> {
+pub fn permanently_denied(log: &Log) -> Vec<&Entry> {
     let refused = |entry: &&Entry| matches!(entry.code, 401 | 403);
     let granted_later = |refused: &&Entry| {
         log.0.iter().any(|entry| {
@@ -173,29 +173,29 @@ pub fn ensure_used(verb: &str, resource: &str, log: &Log) -> Result<()> {
 }
 
 /// Each pair of verb and resource of the service's rights was used, or is known not to be.
-fn ensure_no_right_is_spare(log: &Log) -> Result<()> {
+fn ensure_no_unused_permission(log: &Log) -> Result<()> {
     let mut wrong = Vec::new();
-    for grant in grants().into_iter().filter(|grant| grant.account == Account::Service) {
-        let Subject::Resource { resource, names, .. } = grant.subject else { continue };
+    for grant in permissions().into_iter().filter(|grant| grant.account == Account::Service) {
+        let RuleTarget::Resource { resource, names, .. } = grant.target else { continue };
         for verb in grant.verbs {
             let used = log.0.iter().any(|entry| {
-                let place = match grant.place {
-                    Place::Cluster => true,
-                    Place::Namespace(namespace) => entry.namespace == namespace,
+                let place = match grant.scope {
+                    RbacScope::Cluster => true,
+                    RbacScope::Namespace(namespace) => entry.namespace == namespace,
                 };
                 // The log has no name for what is created.
                 let named = names.is_empty() || entry.name.is_empty() || names.contains(&entry.name.as_str());
                 entry.verb == *verb && entry.resource == resource && place && named
             });
             let known = UNUSED.iter().any(|(known, of, namespace, _)| {
-                let here = match grant.place {
-                    Place::Namespace(place) => namespace.is_empty() || *namespace == place,
-                    Place::Cluster => namespace.is_empty(),
+                let here = match grant.scope {
+                    RbacScope::Namespace(place) => namespace.is_empty() || *namespace == place,
+                    RbacScope::Cluster => namespace.is_empty(),
                 };
                 known == verb && *of == resource && here
             });
             match (used, known) {
-                (false, false) => wrong.push(format!("{verb} {resource} in {:?} was never used", grant.place)),
+                (false, false) => wrong.push(format!("{verb} {resource} in {:?} was never used", grant.scope)),
                 // A leader writes its state again after a minute, which a run may or may not take.
                 (true, true) if resource == "configmaps" => {}
                 (true, true) => wrong.push(format!("{verb} {resource} is used: take it off the list")),
@@ -208,14 +208,14 @@ fn ensure_no_right_is_spare(log: &Log) -> Result<()> {
 }
 
 /// One thing that somebody tries.
-type Try = (Method, &'static str, Option<Value>);
+type Attempt = (Method, &'static str, Option<Value>);
 
 /// What the service may not do, although it lies near what it may.
 async fn ensure_nothing_else(kubeconfig: &Path) -> Result<()> {
     let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "x" },
         "spec": { "containers": [{ "name": "main", "image": "test" }] } });
     let token = json!({ "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest", "spec": {} });
-    let tries: Vec<Try> = vec![
+    let attempts: Vec<Attempt> = vec![
         (Method::GET, "/api/v1/nodes/worker1/proxy/healthz", None),
         (Method::GET, "/api/v1/secrets", None),
         (Method::GET, "/api/v1/namespaces/maint/secrets", None),
@@ -231,20 +231,20 @@ async fn ensure_nothing_else(kubeconfig: &Path) -> Result<()> {
         (Method::PATCH, "/api/v1/nodes/worker1/status?dryRun=All", Some(json!({}))),
         (Method::PATCH, "/apis/apps/v1/namespaces/kube-system/deployments/coredns?dryRun=All", Some(json!({}))),
     ];
-    ensure_refused(&Client::new(kubeconfig, "the-service").await?, &tries).await
+    ensure_refused(&Client::new(kubeconfig, "the-service").await?, &attempts).await
 }
 
-async fn ensure_refused(client: &Client, tries: &[Try]) -> Result<()> {
-    for (method, path, body) in tries {
+async fn ensure_refused(client: &Client, attempts: &[Attempt]) -> Result<()> {
+    for (method, path, body) in attempts {
         let kind = if *method == Method::PATCH { "application/merge-patch+json" } else { "application/json" };
-        let answer = client.call(method.clone(), path, &[("content-type", kind)], body.as_ref()).await?;
-        ensure!(answer.status.as_u16() == 403, "{method} {path}: {} {}", answer.status, answer.message());
+        let output = client.call(method.clone(), path, &[("content-type", kind)], body.as_ref()).await?;
+        ensure!(output.status.as_u16() == 403, "{method} {path}: {} {}", output.status, output.message());
     }
     Ok(())
 }
 
 /// Somebody who is bound to the role of that name, as the README says.
-async fn person(cluster: &Cluster, role: &str) -> Result<PathBuf> {
+async fn user_with_role(cluster: &Cluster, role: &str) -> Result<PathBuf> {
     let client = cluster.any_client().await?;
     let metadata = json!({ "name": role, "labels": { CASE_LABEL: "true" } });
     let account = json!({ "apiVersion": "v1", "kind": "ServiceAccount", "metadata": metadata });
@@ -261,18 +261,18 @@ async fn person(cluster: &Cluster, role: &str) -> Result<PathBuf> {
     cluster.kubeconfig_for("default", role).await
 }
 
-async fn people_have_their_verbs(cluster: Arc<Cluster>) -> Result<()> {
+async fn user_roles_allow_only_their_subcommands(cluster: Arc<Cluster>) -> Result<()> {
     install(&cluster).await?;
-    let maint = Maint::of_manifests(&cluster).await?;
-    maint.ask("wish", NODE, "reboot", "external", json!({})).await?;
-    let viewer = person(&cluster, "maint-viewer").await?;
-    let checker = person(&cluster, "maint-checker").await?;
-    let operator = person(&cluster, "maint-operator").await?;
+    let maint = Maint::from_manifests(&cluster).await?;
+    maint.create_run("wish", NODE, "reboot", "external", json!({})).await?;
+    let viewer = user_with_role(&cluster, "maint-viewer").await?;
+    let checker = user_with_role(&cluster, "maint-checker").await?;
+    let operator = user_with_role(&cluster, "maint-operator").await?;
     // A new binding takes a moment to be known to each server.
     wait::until(wait::SHORT, "the bindings", || async {
         let client = Client::new(&operator, "an-operator").await?;
         client.list("/api/v1/namespaces/maint/configmaps").await?;
-        client.list(RECORDS).await.map(Some)
+        client.list(MAINTENANCES).await.map(Some)
     })
     .await?;
     // Who, words, exit code, what is said. Nobody leads: what is asked for stays as it is.
@@ -292,12 +292,13 @@ async fn people_have_their_verbs(cluster: Arc<Cluster>) -> Result<()> {
         (&operator, &["release", NODE], 0, NODE),
         (&operator, &["cancel", "wish", "--as", "a case"], 0, "heard"),
     ];
-    for (who, words, code, said) in rows {
-        let told = maint.verb_of(who, 1, words, code).await.map_err(|error| anyhow!("{}: {error}", who.display()))?;
-        ensure!(told.contains(said), "{} {words:?}: {told}", who.display());
-        ensure!(code != 1 || told.contains("maint-operator has it"), "no remedy: {told}");
+    for (who, arguments, code, expected) in rows {
+        let text =
+            maint.cli_as(who, 1, arguments, code).await.map_err(|error| anyhow!("{}: {error}", who.display()))?;
+        ensure!(text.contains(expected), "{} {arguments:?}: {text}", who.display());
+        ensure!(code != 1 || text.contains("maint-operator has it"), "no remedy: {text}");
     }
-    let tries: Vec<Try> = vec![
+    let attempts: Vec<Attempt> = vec![
         (Method::GET, "/api/v1/nodes/worker1/proxy/healthz", None),
         (Method::GET, "/api/v1/namespaces/maint/secrets", None),
         (Method::GET, "/api/v1/configmaps", None),
@@ -308,7 +309,7 @@ async fn people_have_their_verbs(cluster: Arc<Cluster>) -> Result<()> {
         (Method::PATCH, "/apis/coordination.k8s.io/v1/namespaces/maint/leases/maint?dryRun=All", Some(json!({}))),
     ];
     for who in [&viewer, &operator] {
-        ensure_refused(&Client::new(who, "a-person").await?, &tries).await?;
+        ensure_refused(&Client::new(who, "a-person").await?, &attempts).await?;
     }
     Ok(())
 }

@@ -5,7 +5,7 @@ use crate::drain::cell::Cell;
 use crate::drain::measure;
 
 pub fn cases() -> Vec<Case> {
-    let run = |cluster| measure::cell(cluster, Cell::of_every_commit());
+    let run = |cluster| measure::cell(cluster, Cell::per_commit());
     let mut all = vec![case("drain::110_pods_that_end_in_2_seconds", run)];
     all.extend(super::drain_waits::cases());
     all.extend(super::drain_names::cases());

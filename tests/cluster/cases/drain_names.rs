@@ -18,7 +18,7 @@ pub fn cases() -> Vec<Case> {
         case("drain::a_successor_outlives_the_eviction_of_its_predecessor", successor_outlives),
         // Where the controller puts a pod back later than the drain looks, the node was drained before that: this asks for a
         // controller that is quick.
-        case("drain::successors_go_in_their_own_names", successors_go_in_their_own_names),
+        case("drain::successors_go_in_their_own_names", successors_are_evicted_by_uid),
     ]
 }
 
@@ -29,14 +29,14 @@ async fn successor_outlives(cluster: Arc<Cluster>) -> Result<()> {
     lone_pod(&client, "fixed", &json!({})).await?;
     let first = ready(&client, "fixed").await?;
     let admission = Admission::start(&cluster, NAMESPACE, "fixed", Verdict::Hold).await?;
-    let drain = Drain::begin(&cluster, &[], "").await?;
-    drain.record("the eviction to be at the webhook", |_| admission.asked() > 0).await?;
+    let drain = Drain::start(&cluster, &[], "").await?;
+    drain.wait_for("the eviction to be at the webhook", |_| admission.request_count() > 0).await?;
     client.delete(&format!("{PODS}/fixed"), Some(&json!({ "gracePeriodSeconds": 0 }))).await?;
     lone_pod(&client, "fixed", &json!({ "labels": { "cluster.x-k8s.io/drain": "skip" } })).await?;
     admission.release();
     let second = ready(&client, "fixed").await?;
     ensure!(first != second, "the pod was not replaced");
-    drain.ends_drained().await?;
+    drain.ensure_drained().await?;
     let evictions = wait::until(wait::SHORT, "the end of the eviction", || async {
         Ok(Some(drain.evictions("fixed")?).filter(|evictions| !evictions.is_empty()))
     })
@@ -51,9 +51,9 @@ async fn successor_outlives(cluster: Arc<Cluster>) -> Result<()> {
 
 /// What a watch of one pod's name has seen: each uid in its order, and whether it is gone.
 #[derive(Clone, Default)]
-struct Seen(Arc<Mutex<Vec<(String, bool)>>>);
+struct PodHistory(Arc<Mutex<Vec<(String, bool)>>>);
 
-impl Seen {
+impl PodHistory {
     /// Watches; the watch ends with the handle's abort.
     async fn start(client: &Client, name: &str) -> Result<(Self, AbortHandle)> {
         let path = format!("{PODS}?watch=true&fieldSelector=metadata.name%3D{name}&timeoutSeconds=300");
@@ -80,7 +80,7 @@ impl Seen {
 
 /// A StatefulSet that tolerates the cordon puts its pod back on the node, again and again: each of them has to go, by an
 /// eviction of its own, and later each time.
-async fn successors_go_in_their_own_names(cluster: Arc<Cluster>) -> Result<()> {
+async fn successors_are_evicted_by_uid(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace(NAMESPACE).await?;
     let client = cluster.any_client().await?;
     let sets = format!("/apis/apps/v1/namespaces/{NAMESPACE}/statefulsets");
@@ -95,14 +95,14 @@ async fn successors_go_in_their_own_names(cluster: Arc<Cluster>) -> Result<()> {
     });
     client.create(&sets, &set).await?;
     ready(&client, "seat-0").await?;
-    let (seen, watching) = Seen::start(&client, "seat-0").await?;
-    let drain = Drain::begin(&cluster, &[], "").await?;
-    let words = ["is on the node again after its eviction", "it tolerates the cordon"];
-    drain.only_left("seat-0", &words).await?;
-    drain.record("a second successor", |_| seen.all().len() > 2).await?;
+    let (seen, watching) = PodHistory::start(&client, "seat-0").await?;
+    let drain = Drain::start(&cluster, &[], "").await?;
+    let fragments = ["is on the node again after its eviction", "it tolerates the cordon"];
+    drain.wait_only_left("seat-0", &fragments).await?;
+    drain.wait_for("a second successor", |_| seen.all().len() > 2).await?;
     let replaced: Vec<_> = seen.all().into_iter().filter(|(_, gone)| *gone).map(|(uid, _)| uid).collect();
     client.merge(&format!("{sets}/seat"), &json!({ "spec": { "replicas": 0 } })).await?;
-    drain.ends_drained().await?;
+    drain.ensure_drained().await?;
     watching.abort();
     let evictions = drain.evictions("seat-0")?;
     // Nobody else ends these pods before the StatefulSet is told to.

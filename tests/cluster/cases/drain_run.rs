@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 use super::run::{NODE, RUN, cordon_changes};
 use crate::harness::audit::{Entry, Log};
 use crate::harness::client::Client;
-use crate::harness::maint::{Maint, REPLICAS, story};
+use crate::harness::maint::{Maint, REPLICAS, describe_run};
 use crate::harness::{Cluster, wait};
 
 /// The namespace of these cases.
@@ -16,7 +16,7 @@ pub const NAMESPACE: &str = "case-drain";
 /// Its pods.
 pub const PODS: &str = "/api/v1/namespaces/case-drain/pods";
 /// The run.
-const RECORD: &str = "drain-1";
+const RUN_NAME: &str = "drain-1";
 
 /// A run that drains the node.
 pub struct Drain {
@@ -30,67 +30,67 @@ pub struct Drain {
 impl Drain {
     /// Starts maint and asks it to drain the node. Each of `run` replaces a time of the table `[run]`; `top` are more
     /// settings.
-    pub async fn begin(cluster: &Arc<Cluster>, run: &[(&str, u64)], top: &str) -> Result<Self> {
+    pub async fn start(cluster: &Arc<Cluster>, run: &[(&str, u64)], top: &str) -> Result<Self> {
         let mut maint = Maint::install_with(cluster, run, top).await?;
         maint.start(REPLICAS[0], 1)?;
         maint.wait_leader(REPLICAS[0]).await?;
         let (client, mark) = (cluster.any_client().await?, cluster.audit_mark());
-        maint.ask(RECORD, NODE, "reboot", "external", json!({ "commandWaits": true })).await?;
+        maint.create_run(RUN_NAME, NODE, "reboot", "external", json!({ "commandWaits": true })).await?;
         Ok(Self { cluster: cluster.clone(), maint, client, mark })
     }
 
     /// Waits until nobody is left but this pod, of which the record says these words.
-    pub async fn only_left(&self, pod: &str, words: &[&str]) -> Result<Value> {
+    pub async fn wait_only_left(&self, pod: &str, fragments: &[&str]) -> Result<Value> {
         let begins = format!("{NAMESPACE}/{pod} ");
-        self.record(&format!("only {pod} left"), |record| {
-            let told = |line: &str| line.starts_with(&begins) && words.iter().all(|word| line.contains(word));
-            record["status"]["drain"]["left"] == 1 && waiting(record).all(told)
+        self.wait_for(&format!("only {pod} left"), |record| {
+            let details = |line: &str| line.starts_with(&begins) && fragments.iter().all(|word| line.contains(word));
+            record["status"]["drain"]["left"] == 1 && waiting(record).all(details)
         })
         .await
     }
 
     /// Waits for something of the record while it drains. What it says at the limit is in the error.
-    pub async fn record(&self, what: &str, wanted: impl Fn(&Value) -> bool) -> Result<Value> {
+    pub async fn wait_for(&self, what: &str, expected: impl Fn(&Value) -> bool) -> Result<Value> {
         let over = |record: &Value| {
             !matches!(record["status"]["phase"].as_str(), None | Some("" | "Pending" | "Cordoning" | "Draining"))
         };
         wait::until(RUN, what, || async {
-            let record = self.maint.record(RECORD).await?;
-            if wanted(&record) || over(&record) {
-                return Ok(Some((wanted(&record), record)));
+            let record = self.maint.get_run(RUN_NAME).await?;
+            if expected(&record) || over(&record) {
+                return Ok(Some((expected(&record), record)));
             }
-            Err(anyhow!("{} {}", record["status"]["drain"], story(&record)))
+            Err(anyhow!("{} {}", record["status"]["drain"], describe_run(&record)))
         })
         .await
         .and_then(|(found, record)| {
-            ensure!(found, "the drain was over before {what}: {}", story(&record));
+            ensure!(found, "the drain was over before {what}: {}", describe_run(&record));
             Ok(record)
         })
     }
 
     /// The drain goes on by itself to its end: nothing that has to go is left. Then it is cancelled, and the node is as
     /// it was, cordoned once.
-    pub async fn ends_drained(&self) -> Result<()> {
-        let record = self.maint.wait_phase(RECORD, "Acting", RUN).await?;
+    pub async fn ensure_drained(&self) -> Result<()> {
+        let record = self.maint.wait_phase(RUN_NAME, "Acting", RUN).await?;
         ensure!(record["status"]["drain"]["left"].as_i64().unwrap_or(0) == 0, "{}", record["status"]["drain"]);
-        self.maint.verb(1, &["cancel", RECORD, "--as", "a case"], 0).await?;
-        let record = self.maint.wait_phase(RECORD, "Cancelled", RUN).await?;
-        self.is_put_back(&record).await
+        self.maint.cli(1, &["cancel", RUN_NAME, "--as", "a case"], 0).await?;
+        let record = self.maint.wait_phase(RUN_NAME, "Cancelled", RUN).await?;
+        self.ensure_rolled_back(&record).await
     }
 
     /// The drain ends at its deadline, with these words, and the node is as it was.
-    pub async fn fails_at_its_deadline(&self, words: &[&str]) -> Result<()> {
-        let record = self.maint.wait_phase(RECORD, "Failed", RUN).await?;
-        let (status, told) = (&record["status"], story(&record));
-        ensure!(status["outcome"] == "DrainDeadline", "{told}");
+    pub async fn ensure_deadline_failure(&self, fragments: &[&str]) -> Result<()> {
+        let record = self.maint.wait_phase(RUN_NAME, "Failed", RUN).await?;
+        let (status, details) = (&record["status"], describe_run(&record));
+        ensure!(status["outcome"] == "DrainDeadline", "{details}");
         let message = status["message"].as_str().unwrap_or("");
-        ensure!(words.iter().all(|word| message.contains(word)), "{words:?} not named: {told}");
-        self.is_put_back(&record).await
+        ensure!(fragments.iter().all(|word| message.contains(word)), "{fragments:?} not named: {details}");
+        self.ensure_rolled_back(&record).await
     }
 
-    async fn is_put_back(&self, record: &Value) -> Result<()> {
+    async fn ensure_rolled_back(&self, record: &Value) -> Result<()> {
         let timeline = record["status"]["timeline"].as_array().context("no timeline")?;
-        ensure!(timeline.iter().any(|entry| entry["phase"] == "BackingOut"), "{}", story(record));
+        ensure!(timeline.iter().any(|entry| entry["phase"] == "BackingOut"), "{}", describe_run(record));
         let node = self.client.get(&format!("/api/v1/nodes/{NODE}")).await?;
         ensure!(node["spec"]["unschedulable"].is_null(), "still cordoned: {}", node["spec"]);
         let annotations = &node["metadata"]["annotations"];
@@ -118,7 +118,7 @@ impl Drain {
     }
 
     /// The evictions of all other pods, in order.
-    pub fn evictions_but(&self, pod: &str) -> Result<Vec<Entry>> {
+    pub fn evictions_except(&self, pod: &str) -> Result<Vec<Entry>> {
         let log = self.log()?;
         Ok(log.evictions().into_iter().filter(|entry| entry.name != pod).cloned().collect())
     }

@@ -16,11 +16,11 @@ use crate::harness::{Cluster, wait};
 pub fn cases() -> Vec<Case> {
     vec![
         case("drain::a_primary_goes_when_its_operator_has_moved_it", operator_moves_the_primary),
-        case("drain::a_finalizer_is_named_and_waited_for", finalizer_is_taken_off),
+        case("drain::a_finalizer_is_named_and_waited_for", finalizer_is_removed),
         case("drain::a_finalizer_that_stays_ends_it_at_the_deadline", finalizer_stays),
         case("drain::a_job_is_left_to_finish", job_finishes),
         case("drain::a_webhook_refuses_twice_and_holds_nobody_else", webhook_refuses_twice),
-        case("drain::a_pod_that_does_not_end_for_a_minute_is_called_stuck", finalizer_for_long),
+        case("drain::a_pod_that_does_not_end_for_a_minute_is_called_stuck", finalizer_is_reported_as_stuck),
     ]
 }
 
@@ -28,14 +28,14 @@ pub fn cases() -> Vec<Case> {
 async fn operator_moves_the_primary(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace(NAMESPACE).await?;
     let database = Database::create(&cluster, NAMESPACE, [NODE, "worker3"]).await?;
-    let drain = Drain::begin(&cluster, &[], "").await?;
+    let drain = Drain::start(&cluster, &[], "").await?;
     let (may, waits) = oneshot::channel();
     let operator = database.operator(waits);
-    let words = ["is blocked by budget case-drain/db-primary", "CloudNativePG lifts it by itself"];
-    drain.only_left("db-1", &words).await?;
+    let fragments = ["is blocked by budget case-drain/db-primary", "CloudNativePG lifts it by itself"];
+    drain.wait_only_left("db-1", &fragments).await?;
     may.send(()).ok().context("the operator is gone")?;
     operator.await??;
-    drain.ends_drained().await?;
+    drain.ensure_drained().await?;
     let moved = drain.written_by(OPERATOR)?;
     let moved = moved.iter().find(|entry| entry.name == "db-1").context("nobody moved the primary")?;
     let evictions = drain.evictions("db-1")?;
@@ -53,32 +53,32 @@ async fn held_pod(cluster: &Arc<Cluster>, run: &[(&str, u64)]) -> Result<Drain> 
     let client = cluster.any_client().await?;
     lone_pod(&client, "held", &json!({ "finalizers": ["test/hold"] })).await?;
     ready(&client, "held").await?;
-    let drain = Drain::begin(cluster, run, "").await?;
-    drain.only_left("held", &["is ending", "it has the finalizers test/hold"]).await?;
+    let drain = Drain::start(cluster, run, "").await?;
+    drain.wait_only_left("held", &["is ending", "it has the finalizers test/hold"]).await?;
     Ok(drain)
 }
 
-async fn finalizer_is_taken_off(cluster: Arc<Cluster>) -> Result<()> {
+async fn finalizer_is_removed(cluster: Arc<Cluster>) -> Result<()> {
     let drain = held_pod(&cluster, &[]).await?;
     drain.client.merge(&format!("{PODS}/held"), &json!({ "metadata": { "finalizers": null } })).await?;
-    drain.ends_drained().await?;
+    drain.ensure_drained().await?;
     let evictions = drain.evictions("held")?;
     ensure!(evictions.len() == 1 && accepted(&evictions[0]), "what ends is not asked again: {evictions:?}");
     Ok(())
 }
 
 /// A minute after its time.
-async fn finalizer_for_long(cluster: Arc<Cluster>) -> Result<()> {
+async fn finalizer_is_reported_as_stuck(cluster: Arc<Cluster>) -> Result<()> {
     let drain = held_pod(&cluster, &[("drain_timeout_seconds", 150)]).await?;
-    drain.only_left("held", &["is stuck: it should have ended by", "it has the finalizers test/hold"]).await?;
+    drain.wait_only_left("held", &["is stuck: it should have ended by", "it has the finalizers test/hold"]).await?;
     drain.client.merge(&format!("{PODS}/held"), &json!({ "metadata": { "finalizers": null } })).await?;
-    drain.ends_drained().await
+    drain.ensure_drained().await
 }
 
 /// Nobody takes it off: never forced, all put back.
 async fn finalizer_stays(cluster: Arc<Cluster>) -> Result<()> {
     let drain = held_pod(&cluster, &[("drain_timeout_seconds", 15)]).await?;
-    drain.fails_at_its_deadline(&["case-drain/held is ending", "it has the finalizers test/hold"]).await?;
+    drain.ensure_deadline_failure(&["case-drain/held is ending", "it has the finalizers test/hold"]).await?;
     let evictions = drain.evictions("held")?;
     ensure!(evictions.len() == 1 && accepted(&evictions[0]), "what ends is not asked again: {evictions:?}");
     let pod = drain.client.get(&format!("{PODS}/held")).await?;
@@ -106,14 +106,14 @@ async fn job_finishes(cluster: Arc<Cluster>) -> Result<()> {
     })
     .await?;
     let uid = ready(&client, &name).await?;
-    let drain = Drain::begin(&cluster, &[], BUILDS).await?;
-    drain.only_left(&name, &["is left to finish by itself"]).await?;
-    let gone: Vec<_> = drain.evictions_but(&name)?.into_iter().filter(accepted).map(|entry| entry.name).collect();
+    let drain = Drain::start(&cluster, &[], BUILDS).await?;
+    drain.wait_only_left(&name, &["is left to finish by itself"]).await?;
+    let gone: Vec<_> = drain.evictions_except(&name)?.into_iter().filter(accepted).map(|entry| entry.name).collect();
     ensure!(others.iter().all(|other| gone.contains(other)), "{others:?} were to go meanwhile: {gone:?}");
     client
         .merge(&format!("{PODS}/{name}"), &json!({ "metadata": { "annotations": { "test/finish": "true" } } }))
         .await?;
-    drain.ends_drained().await?;
+    drain.ensure_drained().await?;
     ensure!(drain.evictions(&name)?.is_empty(), "it was evicted: {:?}", drain.evictions(&name)?);
     let pod = client.get(&format!("{PODS}/{name}")).await?;
     ensure!(pod["metadata"]["uid"] == uid.as_str() && pod["status"]["phase"] == "Succeeded", "{pod}");
@@ -132,18 +132,22 @@ async fn webhook_refuses_twice(cluster: Arc<Cluster>) -> Result<()> {
     let pod = here[0].as_str();
     let uid = ready(&cluster.any_client().await?, pod).await?;
     let admission = Admission::start(&cluster, NAMESPACE, pod, Verdict::Refuse(2, REFUSAL)).await?;
-    let drain = Drain::begin(&cluster, &[], "").await?;
-    drain.only_left(pod, &["was denied by a webhook", admission::NAME, REFUSAL]).await?;
-    drain.ends_drained().await?;
+    let drain = Drain::start(&cluster, &[], "").await?;
+    drain.wait_only_left(pod, &["was denied by a webhook", admission::NAME, REFUSAL]).await?;
+    drain.ensure_drained().await?;
     let evictions = drain.evictions(pod)?;
     let codes: Vec<u16> = evictions.iter().map(|entry| entry.code).collect();
-    ensure!(codes == [403, 403, 201] && admission.asked() == 3, "asked {} times: {codes:?}", admission.asked());
+    ensure!(
+        codes == [403, 403, 201] && admission.request_count() == 3,
+        "asked {} times: {codes:?}",
+        admission.request_count()
+    );
     ensure!(evictions.iter().all(|entry| uid_in(entry) == Some(&uid)), "{evictions:?}");
     // Each refusal is a reason to wait longer.
     let times: Vec<jiff::Timestamp> = evictions.iter().map(|entry| entry.time.parse()).collect::<Result<_, _>>()?;
     let pauses = [times[1].duration_since(times[0]).as_secs(), times[2].duration_since(times[1]).as_secs()];
     ensure!(pauses[0] >= 9 && pauses[1] >= 19, "pauses of {pauses:?} s");
-    let others = drain.evictions_but(pod)?;
+    let others = drain.evictions_except(pod)?;
     for other in &here[1..] {
         let gone = others.iter().any(|entry| entry.name == *other && accepted(entry) && entry.done < evictions[1].time);
         ensure!(gone, "{other} was held up: {others:?}");

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, Result, ensure};
-use maint_sim::fakes::kured::answer::Answer;
 use maint_sim::fakes::kured::calls::USER_AGENT;
 use maint_sim::fakes::kured::objects::Form;
+use maint_sim::fakes::kured::response::QueryResponse;
 
 use super::{Case, case};
 use crate::harness::Cluster;
-use crate::harness::answerer::{Answerer, Asked};
 use crate::harness::audit::Entry;
+use crate::harness::fake_prometheus::{FakePrometheus, RecordedRequest};
 use crate::harness::kured::{self, Kureds};
 use crate::harness::wait::{self, Limit};
 
@@ -20,36 +20,36 @@ pub fn cases() -> Vec<Case> {
 }
 
 /// Start-up phase, first tick, question.
-const ASKED: Limit = Limit::seconds("kured-asked", 40);
+const QUERIED: Limit = Limit::seconds("kured-asked", 40);
 /// Drain, reboot, return and start-up phase.
-const COURSE: Limit = Limit::seconds("kured-course", 120);
+const REBOOT_CYCLE: Limit = Limit::seconds("kured-course", 120);
 
 const NODES: [&str; 3] = ["worker1", "worker2", "worker3"];
 
-fn body(answer: &Answer) -> &str {
+fn body(answer: &QueryResponse) -> &str {
     match answer {
-        Answer::Http { body, .. } => body,
+        QueryResponse::Http { body, .. } => body,
         _ => "",
     }
 }
 
 async fn one_node_reboots(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
-    let answerer = Answerer::start().await?;
-    let no = Answer::no("maint: not now");
+    let prometheus = FakePrometheus::start().await?;
+    let no = QueryResponse::block("maint: not now");
     // worker1 is asked again by GET, worker3 is sent elsewhere; both are blocked.
-    answerer.set("worker1", 405, body(&no));
-    answerer.set("worker2", 200, body(&no));
-    answerer.redirect("worker3", "elsewhere");
-    answerer.set("elsewhere", 422, r#"{"status":"error","errorType":"execution","error":"maint says no"}"#);
-    let url = format!("--prometheus-url={}", answerer.url());
+    prometheus.set("worker1", 405, body(&no));
+    prometheus.set("worker2", 200, body(&no));
+    prometheus.redirect("worker3", "elsewhere");
+    prometheus.set("elsewhere", 422, r#"{"status":"error","errorType":"execution","error":"maint says no"}"#);
+    let url = format!("--prometheus-url={}", prometheus.url());
     let flags = ["--period=2s", "--time-factor=0.05", "--drain-timeout=60s", "--annotate-nodes", &url];
     let mut kureds = Kureds::install(&cluster, Form::Manifest, &flags, 6).await?;
     kureds.wait_pods(&client).await?;
     let boots = boot_ids(&cluster)?;
     let mark = cluster.audit_mark();
     for node in NODES {
-        kureds.require(node, true)?;
+        kureds.set_reboot_required(node, true)?;
     }
     kureds.start()?;
     for (node, text) in [
@@ -57,49 +57,51 @@ async fn one_node_reboots(cluster: Arc<Cluster>) -> Result<()> {
         ("worker2", "Reboot blocked: 1 active alerts: [maint: not now]"),
         ("worker3", "Reboot blocked: prometheus query error: execution: maint says no"),
     ] {
-        wait::until(ASKED, format!("three blocked ticks of {node}"), || async {
+        wait::until(QUERIED, format!("three blocked ticks of {node}"), || async {
             let log = kureds.log(node)?;
             Ok((log.matches(text).count() >= 3).then_some(()))
         })
         .await?;
     }
-    questions(&answerer.asked("worker2"))?;
-    let by_get = answerer.asked("worker1");
+    check_queries(&prometheus.requests("worker2"))?;
+    let by_get = prometheus.requests("worker1");
     ensure!(by_get[1].method == "GET" && by_get[1].uri.contains("/api/v1/query?query=ALERTS&time="), "{by_get:?}");
-    ensure!(answerer.asked("elsewhere")[0].method == "POST", "a 307 keeps the method");
+    ensure!(prometheus.requests("elsewhere")[0].method == "POST", "a 307 keeps the method");
     ensure!(kured::lock(&client).await?.is_none(), "a blocked node takes no lock");
 
     let start = Instant::now();
-    answerer.set("worker2", 200, body(&Answer::go()));
+    prometheus.set("worker2", 200, body(&QueryResponse::allow()));
     wait::until(wait::SHORT, "the lock", || async {
         Ok(kured::lock(&client).await?.filter(|lock| lock["nodeID"] == "worker2"))
     })
     .await?;
-    answerer.set("worker2", 200, body(&no));
-    let booted = wait::until(COURSE, "another boot ID of worker2", || async {
+    prometheus.set("worker2", 200, body(&no));
+    let booted = wait::until(REBOOT_CYCLE, "another boot ID of worker2", || async {
         let id = cluster.boot_id("worker2")?;
         Ok((id != boots[1]).then_some(id))
     })
     .await?;
     let any = cluster.client(1).await?;
-    wait::until(COURSE, "the release of the lock", || async { Ok(kured::lock(&any).await?.is_none().then_some(())) })
-        .await?;
+    wait::until(REBOOT_CYCLE, "the release of the lock", || async {
+        Ok(kured::lock(&any).await?.is_none().then_some(()))
+    })
+    .await?;
     println!("\nfigure kured.cluster_reboot {:.1} s", start.elapsed().as_secs_f64());
-    ensure!(kureds.lives("worker2")? == 2, "{} processes on worker2", kureds.lives("worker2")?);
-    metric(&kureds, "worker2", 0, 2).await?;
-    metric(&kureds, "worker1", 1, 1).await?;
+    ensure!(kureds.start_count("worker2")? == 2, "{} processes on worker2", kureds.start_count("worker2")?);
+    wait_metric(&kureds, "worker2", 0, 2).await?;
+    wait_metric(&kureds, "worker1", 1, 1).await?;
 
     // A killed process is started again after 5 s.
     let pid = kureds.pid("worker3")?;
     kureds.kill("worker3")?;
     wait::until(wait::SHORT, "the next process of worker3", || async {
-        Ok((kureds.lives("worker3")? == 2 && kureds.pid("worker3")? != pid).then_some(()))
+        Ok((kureds.start_count("worker3")? == 2 && kureds.pid("worker3")? != pid).then_some(()))
     })
     .await?;
     drop(kureds);
     let after = boot_ids(&cluster)?;
     ensure!(after == [boots[0].clone(), booted, boots[2].clone()], "{boots:?} became {after:?}");
-    audited(&cluster, &mark)
+    check_audit_log(&cluster, &mark)
 }
 
 fn boot_ids(cluster: &Cluster) -> Result<[String; 3]> {
@@ -107,8 +109,8 @@ fn boot_ids(cluster: &Cluster) -> Result<[String; 3]> {
 }
 
 /// The question has five headers and a form, and all ticks use one connection.
-fn questions(asked: &[Asked]) -> Result<()> {
-    let first = asked.first().context("no question")?;
+fn check_queries(requests: &[RecordedRequest]) -> Result<()> {
+    let first = requests.first().context("no question")?;
     let names: Vec<&str> = first.headers.iter().map(|(name, _)| name.as_str()).collect();
     ensure!(names == ["host", "user-agent", "content-length", "content-type", "accept-encoding"], "{names:?}");
     let value = |name: &str| first.headers.iter().find(|(found, _)| found == name).map_or("", |(_, value)| value);
@@ -119,26 +121,26 @@ fn questions(asked: &[Asked]) -> Result<()> {
     let seconds: f64 = time.parse()?;
     let now = jiff::Timestamp::now().as_second();
     ensure!((seconds - f64::from(u32::try_from(now)?)).abs() < 300.0, "{time}");
-    ensure!(asked.iter().all(|one| one.from == first.from), "more than one connection");
+    ensure!(requests.iter().all(|one| one.from == first.from), "more than one connection");
     ensure!(first.from.ip().to_string() == "10.77.0.2", "asked from {}", first.from);
     Ok(())
 }
 
-async fn metric(kureds: &Kureds, node: &str, value: u8, address: u8) -> Result<()> {
+async fn wait_metric(kureds: &Kureds, node: &str, value: u8, address: u8) -> Result<()> {
     use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
-    let wanted = format!("kured_reboot_required{{node=\"{node}\"}} {value}");
-    wait::until(wait::SHORT, format!("`{wanted}` of process {}", kureds.pid(node)?), || async {
+    let expected = format!("kured_reboot_required{{node=\"{node}\"}} {value}");
+    wait::until(wait::SHORT, format!("`{expected}` of process {}", kureds.pid(node)?), || async {
         let mut stream = tokio::net::TcpStream::connect(format!("10.77.0.{address}:8080")).await?;
         stream.write_all(b"GET /metrics HTTP/1.1\r\nHost: x\r\nConnection: close\r\n\r\n").await?;
         let mut text = String::new();
         tokio::time::timeout(Duration::from_secs(5), stream.read_to_string(&mut text)).await??;
-        Ok(text.lines().any(|line| line == wanted).then_some(()))
+        Ok(text.lines().any(|line| line == expected).then_some(()))
     })
     .await
 }
 
 /// What the API servers saw of kured.
-fn audited(cluster: &Cluster, mark: &str) -> Result<()> {
+fn check_audit_log(cluster: &Cluster, mark: &str) -> Result<()> {
     let log = cluster.audit_since(mark)?.by(kured::USER);
     // A server that has only just started refuses whom it does not know yet; what was refused went through later.
     let worked = |refused: &Entry| {
@@ -154,11 +156,11 @@ fn audited(cluster: &Cluster, mark: &str) -> Result<()> {
     ensure!(log.0.iter().all(|entry| entry.user_agent == USER_AGENT), "another user agent");
     for node in NODES {
         let (cordons, uncordons) = (log.cordons(node).len(), log.uncordons(node).len());
-        let wanted = usize::from(node == "worker2");
-        ensure!((cordons, uncordons) == (wanted, wanted), "{node}: {cordons} cordons, {uncordons} uncordons");
+        let expected = usize::from(node == "worker2");
+        ensure!((cordons, uncordons) == (expected, expected), "{node}: {cordons} cordons, {uncordons} uncordons");
         let annotated = log.writes().iter().filter(|entry| entry.name == node && entry.resource == "nodes").count();
-        let wanted = if node == "worker2" { 4 } else { 1 };
-        ensure!(annotated == wanted, "{node}: {annotated} writes");
+        let expected = if node == "worker2" { 4 } else { 1 };
+        ensure!(annotated == expected, "{node}: {annotated} writes");
     }
     let locks: Vec<_> = log
         .writes()

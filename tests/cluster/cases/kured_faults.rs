@@ -42,25 +42,28 @@ use super::run::workload;
 use super::{Case, case};
 use crate::harness::Cluster;
 use crate::harness::maint::Maint;
-use crate::harness::service::Way;
+use crate::harness::service::Route;
 use crate::harness::wait::Limit;
 
 pub fn cases() -> Vec<Case> {
     vec![
-        case("kured::nobody_answers_and_nobody_reboots", answers::nobody),
+        case("kured::nobody_answers_and_nobody_reboots", answers::unavailable),
         case("kured::a_stranger_asks_for_a_healthy_node", answers::stranger),
-        case("kured::locks_of_others_start_nothing", locks::of_others),
+        case("kured::locks_of_others_start_nothing", locks::foreign),
         case("kured::a_go_is_withdrawn_before_the_lock", locks::withdrawn),
         case("kured::leader_changes_between_go_and_lock", leaders::changes),
         case("kured::a_slow_answer_is_waited_for", answers::slow),
-        case("kured::both_replicas_go_in_the_middle", answers::both_go),
+        case("kured::both_replicas_go_in_the_middle", answers::both_replicas_down),
         case("kured::its_question_hangs_after_the_cordon", answers::hangs),
-        case("kured::locks_of_others_appear_after_the_cordon", locks::in_the_middle),
+        case("kured::locks_of_others_appear_after_the_cordon", locks::foreign_after_cordon),
         Case {
             limit: Limit::seconds("case", 360),
             ..case("kured::leader_is_killed_in_every_phase", leaders::killed_in_every_phase)
         },
-        Case { limit: Limit::seconds("case", 480), ..case("kured::all_nodes_wish_while_much_breaks", all::wish) },
+        Case {
+            limit: Limit::seconds("case", 480),
+            ..case("kured::all_nodes_wish_while_much_breaks", all::request_reboots)
+        },
         case("kured::leader_is_killed_while_backing_out", leaders::killed_while_backing_out),
         case("kured::its_lock_is_wiped_twice", locks::wiped),
         Case {
@@ -89,18 +92,18 @@ async fn installed(cluster: &Arc<Cluster>, changes: &[(&str, &str)]) -> Result<P
 }
 
 /// Both at work, and a record of the node's wish. The way is this one from the beginning.
-async fn wishing(cluster: &Arc<Cluster>, way: Way) -> Result<(Partners, String)> {
+async fn start_with_request(cluster: &Arc<Cluster>, route: Route) -> Result<(Partners, String)> {
     workload(cluster, 2).await?;
     let mut partners = installed(cluster, &[]).await?;
-    let name = begin(&mut partners, way).await?;
+    let name = start_partners(&mut partners, route).await?;
     Ok((partners, name))
 }
 
 /// Starts both and waits for the record.
-async fn begin(partners: &mut Partners, way: Way) -> Result<String> {
-    partners.service.set(NODE, way)?;
-    partners.kureds.require(NODE, true)?;
+async fn start_partners(partners: &mut Partners, route: Route) -> Result<String> {
+    partners.service.set(NODE, route)?;
+    partners.kureds.set_reboot_required(NODE, true)?;
     partners.kureds.start()?;
     partners.start_maint().await?;
-    partners.wait_wish(NODE).await
+    partners.wait_request(NODE).await
 }

@@ -9,14 +9,14 @@ use anyhow::{Context as _, Result, anyhow, ensure};
 use jiff::Timestamp;
 use serde_json::Value;
 
-use super::deploy::{ensure_used, install, refused_for_good};
-use super::kured_partner::{ASKED, NODES, Partners, acquired, ensure_only_words, is_over, lock_of};
+use super::deploy::{ensure_used, install, permanently_denied};
+use super::kured_partner::{NODES, Partners, QUERIED, acquired, ensure_only_reporting_writes, is_finished, lock_of};
 use super::{Case, case};
 use crate::harness::Cluster;
 use crate::harness::audit::Log;
 use crate::harness::kured;
-use crate::harness::maint::{Maint, NAMESPACE, RECORDS, REPLICAS, REPORTS, story};
-use crate::harness::service::Way;
+use crate::harness::maint::{MAINTENANCES, Maint, NAMESPACE, REPLICAS, REPORTS, describe_run};
+use crate::harness::service::Route;
 use crate::harness::wait::{self, Limit};
 
 pub fn cases() -> Vec<Case> {
@@ -55,33 +55,33 @@ fn settings(mode: &str, windows: &[String]) -> String {
 
 async fn night(cluster: Arc<Cluster>) -> Result<()> {
     install(&cluster).await?;
-    let maint = Maint::of_manifests(&cluster).await?;
+    let maint = Maint::from_manifests(&cluster).await?;
     let mut partners = Partners::install(&cluster, maint, &[]).await?;
-    wish_all(&mut partners).await?;
+    request_all(&mut partners).await?;
     observe(&mut partners).await?;
-    partners.count_from_now()?;
+    partners.reset_baseline()?;
     reboot_all(&mut partners).await
 }
 
 /// All nodes wish, and look as kured leaves them where nothing blocks it and somebody else has its lock: with its
 /// annotation and its taint. Both are wishes, and keep no other node from being rebooted.
-async fn wish_all(partners: &mut Partners) -> Result<()> {
+async fn request_all(partners: &mut Partners) -> Result<()> {
     partners.write_lock(Some(&lock_of("manual"))).await?;
     for node in NODES {
-        partners.service.set(node, Way::Goes)?;
-        partners.kureds.require(node, true)?;
+        partners.service.set(node, Route::AlwaysGo)?;
+        partners.kureds.set_reboot_required(node, true)?;
     }
     partners.kureds.start()?;
     for node in NODES {
-        wait::until(ASKED, format!("annotation and taint of {node}"), || async {
+        wait::until(QUERIED, format!("annotation and taint of {node}"), || async {
             let object = partners.cluster.any_client().await?.get(&format!("/api/v1/nodes/{node}")).await?;
-            let wishes = !object["metadata"]["annotations"][IN_PROGRESS].is_null() && has_taint(&object);
-            ensure!(wishes, "{} {}", object["metadata"]["annotations"], object["spec"]);
+            let is_requested = !object["metadata"]["annotations"][IN_PROGRESS].is_null() && has_taint(&object);
+            ensure!(is_requested, "{} {}", object["metadata"]["annotations"], object["spec"]);
             Ok(Some(()))
         })
         .await?;
         // A go that is on its way is over when the next question has failed: nobody answers yet.
-        partners.service.set(node, Way::Open)?;
+        partners.service.set(node, Route::Forward)?;
         partners.wait_logged(node, "Reboot blocked: prometheus query error", 1).await?;
     }
     partners.write_lock(None).await
@@ -105,7 +105,7 @@ async fn observe(partners: &mut Partners) -> Result<()> {
     until(ends).await?;
     let reports = reports(partners, 2).await?;
     let of =
-        |name: &str| reports.iter().find(|report| opening(report).starts_with(name)).context("a report is missing");
+        |name: &str| reports.iter().find(|report| occurrence(report).starts_with(name)).context("a report is missing");
     let (early, late) = (of("early-")?, of("late-")?);
     for report in [early, late] {
         ensure!(
@@ -119,7 +119,7 @@ async fn observe(partners: &mut Partners) -> Result<()> {
     ensure!(all == BTreeSet::from(NODES), "{}", late["status"]);
     ensure!(skipped.iter().all(|one| one["wouldHaveStarted"] == true), "{}", late["status"]);
     let service = partners.log()?.by(&Maint::user(NAMESPACE));
-    ensure_only_words(&service)?;
+    ensure_only_reporting_writes(&service)?;
     partners.ensure_safe(&[]).await?;
     Ok(())
 }
@@ -129,16 +129,16 @@ async fn reboot_all(partners: &mut Partners) -> Result<()> {
     let (begins, start) = (minute(0)?, Instant::now());
     restart(partners, &settings("auto", &[window("night", begins, 10)])).await?;
     wait::until(NIGHT, "three boots that are proven", || async {
-        let records = partners.cluster.any_client().await?.list(RECORDS).await?;
-        let stories: Vec<String> = records.iter().map(story).collect();
-        ensure!(records.iter().filter(|record| is_over(record)).count() == 3, "{stories:#?}");
+        let records = partners.cluster.any_client().await?.list(MAINTENANCES).await?;
+        let stories: Vec<String> = records.iter().map(describe_run).collect();
+        ensure!(records.iter().filter(|record| is_finished(record)).count() == 3, "{stories:#?}");
         ensure!(records.iter().all(|record| record["status"]["outcome"] == "Proven"), "{stories:#?}");
         println!("\n{}", stories.join("\n"));
         Ok(Some(()))
     })
     .await?;
     println!("\nfigure kured.cluster_night {:.1} s", start.elapsed().as_secs_f64());
-    partners.kureds.require(NODES[0], true)?;
+    partners.kureds.set_reboot_required(NODES[0], true)?;
     partners.wait_logged(NODES[0], "waits: window WindowFull", 1).await?;
     // Its end is brought nearer, since nothing more is to be seen in it.
     let ends = minute(1)?;
@@ -147,28 +147,28 @@ async fn reboot_all(partners: &mut Partners) -> Result<()> {
     until(ends).await?;
     let reports = reports(partners, 3).await?;
     let report =
-        reports.iter().find(|report| opening(report).starts_with("night-")).context("no report of the night")?;
+        reports.iter().find(|report| occurrence(report).starts_with("night-")).context("no report of the night")?;
     let status = &report["status"];
     ensure!(status["verdict"] == "waiting" && status["backlog"] == 1, "{status}");
     let runs = status["runs"].as_array().cloned().unwrap_or_default();
     let nodes: BTreeSet<&str> = runs.iter().filter_map(|run| run["node"].as_str()).collect();
     ensure!(nodes == BTreeSet::from(NODES) && runs.iter().all(|run| run["outcome"] == "Proven"), "{status}");
     partners.ensure_safe(&NODES).await?;
-    counted(partners).await?;
+    check_night(partners).await?;
     Ok(())
 }
 
 /// What the audit log and the processes say of the night.
-async fn counted(partners: &Partners) -> Result<()> {
+async fn check_night(partners: &Partners) -> Result<()> {
     let log = partners.log()?;
     let service = Maint::user(NAMESPACE);
     for node in NODES {
-        ensure!(partners.kureds.lives(node)? == 2, "{} kureds on {node}", partners.kureds.lives(node)?);
+        ensure!(partners.kureds.start_count(node)? == 2, "{} kureds on {node}", partners.kureds.start_count(node)?);
         ensure!(acquired(&log, node).len() == 1, "{node} took the lock {} times", acquired(&log, node).len());
         let uncordons = log.uncordons(node);
         ensure!(uncordons.len() == 1 && uncordons[0].user == service, "{node}: {uncordons:?}");
         let away = acquired(&log, node)[0].time.clone();
-        let cells = green_cells(&log, &away, &uncordons[0].time);
+        let cells = reachable_paths(&log, &away, &uncordons[0].time);
         ensure!(cells.len() == 9, "{node} was uncordoned after {} of 9 cells: {cells:?}", cells.len());
         let first = log.cordons(node).first().map(|entry| entry.user.clone());
         ensure!(first.as_ref() == Some(&service), "{node} was first cordoned by {first:?}");
@@ -181,9 +181,9 @@ async fn counted(partners: &Partners) -> Result<()> {
         ensure!(!has_taint(&node), "tainted: {} {}", node["metadata"]["name"], node["spec"]);
     }
     for who in [service.clone(), Maint::user("maint-probe"), kured::USER.to_string()] {
-        let asked = log.by(&who);
-        let refused = refused_for_good(&asked);
-        ensure!(!asked.0.is_empty() && refused.is_empty(), "{who} was refused: {refused:?}");
+        let requests = log.by(&who);
+        let refused = permanently_denied(&requests);
+        ensure!(!requests.0.is_empty() && refused.is_empty(), "{who} was refused: {refused:?}");
     }
     let all = log.by(&service);
     for (verb, resource) in [("create", "maintenances"), ("patch", "configmaps")] {
@@ -194,7 +194,7 @@ async fn counted(partners: &Partners) -> Result<()> {
 }
 
 /// The pairs of API server and node whose kubelet answered `ok` between two instants.
-fn green_cells(log: &Log, from: &str, to: &str) -> BTreeSet<(usize, String)> {
+fn reachable_paths(log: &Log, from: &str, to: &str) -> BTreeSet<(usize, String)> {
     let user = Maint::user("maint-probe");
     let healthy = log.0.iter().filter(|entry| {
         entry.user == user
@@ -215,7 +215,7 @@ async fn restart(partners: &mut Partners, settings: &str) -> Result<()> {
     partners.start_maint().await
 }
 
-fn opening(report: &Value) -> &str {
+fn occurrence(report: &Value) -> &str {
     report["spec"]["window"]["opening"].as_str().unwrap_or("")
 }
 
@@ -234,7 +234,7 @@ async fn reports(partners: &mut Partners, count: usize) -> Result<Vec<Value>> {
         let mut reports = partners.cluster.any_client().await?.list(REPORTS).await?;
         reports.retain(|report| report["spec"]["kind"] == "window");
         reports.retain(|report| report["status"]["verdict"].as_str().is_some_and(|verdict| !verdict.is_empty()));
-        let verdicts: Vec<_> = reports.iter().map(|one| (opening(one), &one["status"]["verdict"])).collect();
+        let verdicts: Vec<_> = reports.iter().map(|one| (occurrence(one), &one["status"]["verdict"])).collect();
         ensure!(reports.len() == count, "{verdicts:?}");
         Ok(Some(reports))
     })

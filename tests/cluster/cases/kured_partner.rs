@@ -14,19 +14,20 @@ use serde_json::{Value, json};
 use super::run::{RUN, cordon_changes, ensure_released};
 use crate::harness::audit::{Entry, Log};
 use crate::harness::kured::{self, DAEMONSET, Kureds, LOCK};
-use crate::harness::maint::{ADDRESSES, Maint, RECORDS, REPLICAS, story};
-use crate::harness::service::{Service, Told};
+use crate::harness::maint::{ADDRESSES, MAINTENANCES, Maint, REPLICAS, describe_run};
+use crate::harness::service::{KuredResponse, Service};
 use crate::harness::wait::{self, Limit};
 use crate::harness::{Cluster, now};
 
 /// All nodes.
 pub const NODES: [&str; 3] = ["worker1", "worker2", "worker3"];
 /// kured's start-up phase, its first tick, the question.
-pub const ASKED: Limit = Limit::seconds("kured-asked", 60);
+pub const QUERIED: Limit = Limit::seconds("kured-asked", 60);
 /// A request of kubectl.
 const KUBECTL: Limit = Limit::seconds("kubectl", 60);
 /// `--period` of `deploy/kured` is a minute; here kured looks more often.
-const PACE: [(&str, &str); 2] = [("--period=1m", "--period=3s"), ("--drain-timeout=15m", "--drain-timeout=12s")];
+const SHORT_INTERVALS: [(&str, &str); 2] =
+    [("--period=1m", "--period=3s"), ("--drain-timeout=15m", "--drain-timeout=12s")];
 /// Flags of the double itself, and the way to maint, whose name no DNS knows here.
 const TIME_FACTOR: &str = "--time-factor=0.03";
 /// How long a node is away.
@@ -54,7 +55,7 @@ pub async fn apply_kured(cluster: &Cluster, changes: &[(&str, &str)]) -> Result<
         "resources": ["kured-ds.yaml"], "components": [component] });
     fs::write(folder.join("kustomization.yaml"), overlay.to_string())?;
     let mut text = kubectl(cluster, &["kustomize", &folder.display().to_string()]).await?;
-    for (from, to) in PACE.iter().chain(changes) {
+    for (from, to) in SHORT_INTERVALS.iter().chain(changes) {
         ensure!(text.matches(from).count() == 1, "{from} stands {} times in {text}", text.matches(from).count());
         text = text.replace(from, to);
     }
@@ -70,12 +71,12 @@ fn up_from(folder: &Path) -> String {
 }
 
 /// The output of a kubectl that has nothing to complain of.
-async fn kubectl(cluster: &Cluster, words: &[&str]) -> Result<String> {
+async fn kubectl(cluster: &Cluster, args: &[&str]) -> Result<String> {
     let mut command = Command::new(cluster.kubectl());
-    command.env("KUBECONFIG", cluster.kubeconfig_path()).env("HOME", cluster.folder()).args(words);
+    command.env("KUBECONFIG", cluster.kubeconfig_path()).env("HOME", cluster.folder()).args(args);
     let output = cluster.run_in_hub(command, KUBECTL).await?;
-    let told = String::from_utf8_lossy(&output.stderr).into_owned();
-    ensure!(output.status.success() && told.is_empty(), "{words:?}: {} {told}", output.status);
+    let received = String::from_utf8_lossy(&output.stderr).into_owned();
+    ensure!(output.status.success() && received.is_empty(), "{args:?}: {} {received}", output.status);
     Ok(String::from_utf8_lossy(&output.stdout).into_owned())
 }
 
@@ -106,12 +107,12 @@ impl Partners {
         apply_kured(cluster, changes).await?;
         let url = format!("--prometheus-url={}", Service::url());
         let flags = [&[TIME_FACTOR, url.as_str()], hidden].concat();
-        let kureds = Kureds::of_daemonset(cluster, &flags, DOWN_SECONDS).await?;
+        let kureds = Kureds::from_daemonset(cluster, &flags, DOWN_SECONDS).await?;
         let service = Service::start(cluster, &ADDRESSES).await?;
         kureds.wait_pods(&cluster.any_client().await?).await?;
         let mut partners =
             Self { cluster: cluster.clone(), maint, kureds, service, boots: BTreeMap::new(), mark: String::new() };
-        partners.count_from_now()?;
+        partners.reset_baseline()?;
         Ok(partners)
     }
 
@@ -123,7 +124,7 @@ impl Partners {
     }
 
     /// Everything that is counted is counted from now on.
-    pub fn count_from_now(&mut self) -> Result<()> {
+    pub fn reset_baseline(&mut self) -> Result<()> {
         self.mark = self.cluster.audit_mark();
         for node in NODES {
             self.boots.insert(node.to_string(), self.cluster.boot_id(node)?);
@@ -149,7 +150,7 @@ impl Partners {
 
     /// Waits until a node's kured has logged a text so many times.
     pub async fn wait_logged(&self, node: &str, text: &str, times: usize) -> Result<()> {
-        wait::until(ASKED, format!("`{text}` {times} times in the log of kured on {node}"), || async {
+        wait::until(QUERIED, format!("`{text}` {times} times in the log of kured on {node}"), || async {
             let log = self.kureds.log(node)?;
             let last: Vec<&str> = log.lines().rev().take(3).collect();
             ensure!(log.matches(text).count() >= times, "{last:#?}");
@@ -159,10 +160,10 @@ impl Partners {
     }
 
     /// Waits until the node has a record that has not ended, and gives its name.
-    pub async fn wait_wish(&self, node: &str) -> Result<String> {
-        wait::until(ASKED, format!("a record of {node}"), || async {
-            let records = self.cluster.any_client().await?.list(RECORDS).await?;
-            let over = |record: &&Value| is_over(record);
+    pub async fn wait_request(&self, node: &str) -> Result<String> {
+        wait::until(QUERIED, format!("a record of {node}"), || async {
+            let records = self.cluster.any_client().await?.list(MAINTENANCES).await?;
+            let over = |record: &&Value| is_finished(record);
             let mine = records.iter().filter(|record| record["spec"]["nodeName"] == node).find(|one| !over(one));
             Ok(mine.and_then(|record| record["metadata"]["name"].as_str()).map(String::from))
         })
@@ -172,14 +173,14 @@ impl Partners {
     /// Waits for the end of a record, which must be this one.
     pub async fn wait_end(&self, name: &str, phase: &str, outcome: &str) -> Result<Value> {
         let record = self.maint.wait_phase(name, phase, RUN).await?;
-        ensure!(record["status"]["outcome"] == outcome, "wanted {outcome}: {}", story(&record));
+        ensure!(record["status"]["outcome"] == outcome, "wanted {outcome}: {}", describe_run(&record));
         Ok(record)
     }
 
     /// Waits until a go for the node is on its way and kept back.
-    pub async fn wait_kept(&self, node: &str, record: &str) -> Result<()> {
+    pub async fn wait_withheld(&self, node: &str, record: &str) -> Result<()> {
         wait::until(RUN, format!("a go that is kept back from {node}"), || async {
-            ensure!(self.service.kept(node)? == 1, "{}", story(&self.maint.record(record).await?));
+            ensure!(self.service.withheld(node)? == 1, "{}", describe_run(&self.maint.get_run(record).await?));
             Ok(Some(()))
         })
         .await
@@ -189,7 +190,7 @@ impl Partners {
     pub async fn wait_locks(&self, node: &str, record: &str, times: usize) -> Result<()> {
         wait::until(RUN, format!("lock {times} of {node}"), || async {
             let count = acquired(&self.log()?, node).len();
-            ensure!(count >= times, "{count}: {}", story(&self.maint.record(record).await?));
+            ensure!(count >= times, "{count}: {}", describe_run(&self.maint.get_run(record).await?));
             Ok(Some(()))
         })
         .await
@@ -204,12 +205,12 @@ impl Partners {
     }
 
     /// How often a node's kured was told something.
-    pub fn told(&self, node: &str) -> usize {
-        self.service.told().iter().filter(|told| told.node == node).count()
+    pub fn response_count(&self, node: &str) -> usize {
+        self.service.responses().iter().filter(|received| received.node == node).count()
     }
 
     /// Kills the leader and starts it anew, as whoever is left may have its Lease at once; gives its term.
-    pub async fn leader_dies(&mut self) -> Result<i64> {
+    pub async fn restart_leader(&mut self) -> Result<i64> {
         let (leader, term) = self.maint.kill_leader().await?;
         self.maint.start(&leader, if leader == REPLICAS[0] { 1 } else { 3 })?;
         Ok(term)
@@ -230,8 +231,8 @@ impl Partners {
     /// What must be true after whatever happened: nothing is cordoned, no lock is held, no two nodes were away at a
     /// time, and the nodes that booted are these, each after a go.
     pub async fn ensure_safe(&self, booted: &[&str]) -> Result<()> {
-        let wanted: BTreeSet<String> = booted.iter().map(ToString::to_string).collect();
-        ensure!(self.booted()? == wanted, "booted {:?}, wanted {wanted:?}", self.booted()?);
+        let expected: BTreeSet<String> = booted.iter().map(ToString::to_string).collect();
+        ensure!(self.booted()? == expected, "booted {:?}, wanted {expected:?}", self.booted()?);
         wait::until(wait::CONTROLLERS, "a free lock and no cordon", || async {
             let lock = self.lock_text().await?;
             let free = lock.as_deref().is_none_or(|text| text.contains("\"locks\":[]"));
@@ -242,17 +243,17 @@ impl Partners {
             Ok(Some(()))
         })
         .await?;
-        for node in &wanted {
+        for node in &expected {
             ensure_released(&self.cluster, node).await?;
         }
         let log = self.log()?;
         one_at_a_time(&log)?;
-        locks_after_go(&log, &self.service.told(), &wanted)
+        locks_after_go(&log, &self.service.responses(), &expected)
     }
 }
 
 /// Whether a record has ended.
-pub fn is_over(record: &Value) -> bool {
+pub fn is_finished(record: &Value) -> bool {
     matches!(record["status"]["phase"].as_str(), Some("Succeeded" | "Failed" | "Cancelled"))
 }
 
@@ -284,12 +285,12 @@ pub fn acquired<'a>(log: &'a Log, node: &str) -> Vec<&'a Entry> {
 }
 
 /// Whoever took the lock had heard go just before, and that go had been granted in a record; and who booted had the lock.
-fn locks_after_go(log: &Log, told: &[Told], booted: &BTreeSet<String>) -> Result<()> {
+fn locks_after_go(log: &Log, received: &[KuredResponse], booted: &BTreeSet<String>) -> Result<()> {
     for node in NODES {
         let locks = acquired(log, node);
         ensure!(!booted.contains(node) || !locks.is_empty(), "{node} booted without kured's lock");
         for lock in locks {
-            let last = told.iter().rfind(|one| one.node == node && one.at < lock.time);
+            let last = received.iter().rfind(|one| one.node == node && one.at < lock.time);
             let last = last.with_context(|| format!("{node} took the lock and was never told anything"))?;
             ensure!(last.is_go(), "{node} took the lock at {} after {last:?}", lock.time);
             let granted = |entry: &&Entry| {
@@ -306,7 +307,7 @@ fn locks_after_go(log: &Log, told: &[Told], booted: &BTreeSet<String>) -> Result
 }
 
 /// Nothing but what says something: records, reports, Events, proofs, the Lease, `maint-state`, and tokens for the matrix.
-pub fn ensure_only_words(log: &Log) -> Result<()> {
+pub fn ensure_only_reporting_writes(log: &Log) -> Result<()> {
     for entry in log.writes() {
         let ours = matches!(
             entry.resource.as_str(),
@@ -318,7 +319,7 @@ pub fn ensure_only_words(log: &Log) -> Result<()> {
                 | "leases"
                 | "serviceaccounts/token"
         ) || (entry.resource == "configmaps" && matches!(entry.name.as_str(), "maint-state" | ""));
-        ensure!(ours || entry.only_proves(), "written: {} {} {}", entry.verb, entry.resource, entry.uri);
+        ensure!(ours || entry.only_marks_verified(), "written: {} {} {}", entry.verb, entry.resource, entry.uri);
     }
     ensure!(log.evictions().is_empty(), "{:?}", log.evictions());
     Ok(())

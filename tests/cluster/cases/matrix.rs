@@ -18,15 +18,15 @@ use crate::harness::{Cluster, node_name};
 
 pub fn cases() -> Vec<Case> {
     vec![
-        case("matrix::each_pair_cut_in_both_ways", each_pair),
+        case("matrix::each_pair_cut_in_both_ways", each_path),
         case("matrix::row_everything_and_node_down", shapes),
-        case("matrix::forbidden_wrong_certificate_and_slow", odd_answers),
+        case("matrix::forbidden_wrong_certificate_and_slow", unusual_responses),
         case("matrix::a_hang_delays_no_other_pair", hang),
         case("matrix::api_server_stopped_and_killed", server_down),
     ]
 }
 
-pub const WHOLE: &str = "... ... ...";
+pub const ALL_REACHABLE: &str = "... ... ...";
 const SWEEP: Limit = Limit::seconds("sweep", 60);
 
 /// One document of `maint matrix -o json`.
@@ -38,7 +38,7 @@ impl Report {
     }
 
     /// Rows of API servers: `.` green, `x` broken, `u` unhealthy, `d` server down, `?` unknown.
-    fn signs(&self) -> String {
+    fn symbols(&self) -> String {
         let sign = |cell: &Value| match cell["verdict"].as_str() {
             Some("green") => '.',
             Some("broken") => 'x',
@@ -50,9 +50,9 @@ impl Report {
     }
 
     /// It has exactly these cells and this shape, and says these words.
-    pub fn is(&self, signs: &str, shape: &str, words: &str) -> Result<()> {
-        let fits = self.signs() == signs && self.0["shape"] == shape && self.0.to_string().contains(words);
-        ensure!(fits, "wanted `{signs}`, {shape}, `{words}`; got `{}`: {}", self.signs(), self.0);
+    pub fn ensure_matches(&self, symbols: &str, shape: &str, text: &str) -> Result<()> {
+        let fits = self.symbols() == symbols && self.0["shape"] == shape && self.0.to_string().contains(text);
+        ensure!(fits, "wanted `{symbols}`, {shape}, `{text}`; got `{}`: {}", self.symbols(), self.0);
         Ok(())
     }
 
@@ -96,31 +96,34 @@ async fn sweep(cluster: &Cluster, flags: &[&str], exit: i32) -> Result<Report> {
     Ok(Report(serde_json::from_slice(&output.stdout)?))
 }
 
-fn pairs() -> impl Iterator<Item = (usize, usize)> {
+fn paths() -> impl Iterator<Item = (usize, usize)> {
     (1..=NODES).flat_map(|i| (1..=NODES).map(move |j| (i, j)))
 }
 
-async fn each_pair(cluster: Arc<Cluster>) -> Result<()> {
-    sweep(&cluster, &[], 0).await?.is(WHOLE, "whole", "")?;
+async fn each_path(cluster: Arc<Cluster>) -> Result<()> {
+    sweep(&cluster, &[], 0).await?.ensure_matches(ALL_REACHABLE, "whole", "")?;
     let mut cuts = 0;
-    for (i, j) in pairs() {
+    for (i, j) in paths() {
         let (server, node) = (node_name(i), node_name(j));
-        let (mut signs, place) = (WHOLE.to_string(), (i - 1) * (NODES + 1) + j - 1);
-        signs.replace_range(place..=place, "x");
-        let words = match i == j {
+        let (mut symbols, place) = (ALL_REACHABLE.to_string(), (i - 1) * (NODES + 1) + j - 1);
+        symbols.replace_range(place..=place, "x");
+        let text = match i == j {
             true => format!("both are on one node, where k3s uses no tunnel, so the kubelet of {node}"),
             false => format!("API server {server} has no session to {node}'s agent"),
         };
         for how in [Tunnel::Cut, Tunnel::CutKeepingLive] {
             cluster.cut(i, &node, how)?;
             let report = sweep(&cluster, &[], 3).await?;
-            report.is(&signs, "pair", &words)?;
+            report.ensure_matches(&symbols, "pair", &text)?;
             let named = &report.0["suspects"][0]["pairs"];
             ensure!(*named == json!([{ "server": server, "node": node }]), "{how:?}: {named}");
-            let lies = cluster.client(i).await?.plain_healthz(&node).await?.status == 200;
-            ensure!(lies == (how == Tunnel::CutKeepingLive), "{server} to {node}, {how:?}: healthz says ok: {lies}");
-            cluster.mend(i, &node)?;
-            sweep(&cluster, &[], 0).await?.is(WHOLE, "whole", "")?;
+            let is_stale = cluster.client(i).await?.plain_healthz(&node).await?.status == 200;
+            ensure!(
+                is_stale == (how == Tunnel::CutKeepingLive),
+                "{server} to {node}, {how:?}: healthz says ok: {is_stale}"
+            );
+            cluster.restore_tunnel(i, &node)?;
+            sweep(&cluster, &[], 0).await?.ensure_matches(ALL_REACHABLE, "whole", "")?;
             cuts += 1;
         }
     }
@@ -131,38 +134,46 @@ async fn each_pair(cluster: Arc<Cluster>) -> Result<()> {
 async fn shapes(cluster: Arc<Cluster>) -> Result<()> {
     let cut = |chosen: fn(usize, usize) -> bool| {
         let state = |i, j| if chosen(i, j) { Tunnel::CutKeepingLive } else { Tunnel::Pass };
-        pairs().try_for_each(|(i, j)| cluster.cut(i, &node_name(j), state(i, j)))
+        paths().try_for_each(|(i, j)| cluster.cut(i, &node_name(j), state(i, j)))
     };
     cut(|i, j| i == 2 && j != 2)?;
-    sweep(&cluster, &[], 3).await?.is("... x.x ...", "row", "worker2 came late")?;
+    sweep(&cluster, &[], 3).await?.ensure_matches("... x.x ...", "row", "worker2 came late")?;
     cut(|i, j| i != j)?;
-    sweep(&cluster, &[], 3).await?.is(".xx x.x xx.", "everything", "not one node")?;
+    sweep(&cluster, &[], 3).await?.ensure_matches(".xx x.x xx.", "everything", "not one node")?;
     cut(|_, _| false)?;
     cluster.set_kubelet_healthy("worker3", false)?;
-    sweep(&cluster, &[], 3).await?.is("..u ..u ..u", "unhealthy", "syncloop failing")?;
+    sweep(&cluster, &[], 3).await?.ensure_matches("..u ..u ..u", "unhealthy", "syncloop failing")?;
     cluster.servers_follow(false);
     cluster.power_off("worker3").await?;
-    sweep(&cluster, &[], 3).await?.is("..x ..x ..x", "column", "no API server reaches the kubelet of node worker3")?;
+    sweep(&cluster, &[], 3).await?.ensure_matches(
+        "..x ..x ..x",
+        "column",
+        "no API server reaches the kubelet of node worker3",
+    )?;
     cluster.reconnect("worker3").await
 }
 
-async fn odd_answers(cluster: Arc<Cluster>) -> Result<()> {
-    let no_rights = ["--namespace", "default", "--probe-account", "default"];
-    sweep(&cluster, &no_rights, 4).await?.is("??? ??? ???", "unknown", "needs the right to `get` `nodes/proxy`")?;
+async fn unusual_responses(cluster: Arc<Cluster>) -> Result<()> {
+    let no_permissions = ["--namespace", "default", "--probe-account", "default"];
+    sweep(&cluster, &no_permissions, 4).await?.ensure_matches(
+        "??? ??? ???",
+        "unknown",
+        "needs the right to `get` `nodes/proxy`",
+    )?;
     // A kubelet's port as an API server: its certificate is of another authority.
     let config = cluster.folder().join("stranger.toml");
     std::fs::write(&config, format!("[control_plane.api_servers]\nworker2 = \"{}:10250\"\n", address(2)))?;
-    sweep(&cluster, &["--config", &config.to_string_lossy()], 3).await?.is(
+    sweep(&cluster, &["--config", &config.to_string_lossy()], 3).await?.ensure_matches(
         "... ddd ...",
         "server-down",
         "certificate",
     )?;
     cluster.cut(1, "worker3", Tunnel::Misrouted)?;
-    sweep(&cluster, &[], 3).await?.is("..x ... ...", "pair", "another kubelet answered")?;
+    sweep(&cluster, &[], 3).await?.ensure_matches("..x ... ...", "pair", "another kubelet answered")?;
     cluster.cut(1, "worker3", Tunnel::Slow)?;
     let report = sweep(&cluster, &[], 0).await?;
     ensure!(report.slower_than(SLOW) == [2], "{}", report.0);
-    report.is(WHOLE, "whole", "")
+    report.ensure_matches(ALL_REACHABLE, "whole", "")
 }
 
 async fn hang(cluster: Arc<Cluster>) -> Result<()> {
@@ -173,25 +184,28 @@ async fn hang(cluster: Arc<Cluster>) -> Result<()> {
     cluster.cut(3, "worker1", Tunnel::Hang)?;
     let mut watch = Watch::start(&cluster, command(&cluster, &[])?).await?;
     let report = watch.next().await?;
-    report.is("... ... x..", "pair", "no answer within 12 s")?;
+    report.ensure_matches("... ... x..", "pair", "no answer within 12 s")?;
     ensure!(report.slower_than(SOON) == [6], "{}", report.0);
     // While it hangs, another pair of the same API server is seen to go and to come.
-    for (how, signs, shape, words) in [
+    for (how, symbols, shape, text) in [
         (Tunnel::CutKeepingLive, "... ... xx.", "row", "no tunnel"),
         (Tunnel::Pass, "... ... x..", "several", "pairs come and go: worker3 to worker2"),
     ] {
         cluster.cut(3, "worker2", how)?;
-        tokio::time::timeout(SOON, watch.next()).await.context("the hang delays others")??.is(signs, shape, words)?;
+        tokio::time::timeout(SOON, watch.next())
+            .await
+            .context("the hang delays others")??
+            .ensure_matches(symbols, shape, text)?;
     }
-    wait::holds(HANG.saturating_sub(start.elapsed()), || async {
+    wait::consistently(HANG.saturating_sub(start.elapsed()), || async {
         ensure!(dials()? == 1, "{} probes hang in the API server", dials()?);
         Ok(())
     })
     .await?;
-    cluster.mend(3, "worker1")?;
+    cluster.restore_tunnel(3, "worker1")?;
     let healed = watch.next().await?;
     // One more probe: its fresh dial, and a connection for the kubelet's health.
-    ensure!(healed.signs() == WHOLE && dials()? <= 3, "after {} dials: {}", dials()?, healed.0);
+    ensure!(healed.symbols() == ALL_REACHABLE && dials()? <= 3, "after {} dials: {}", dials()?, healed.0);
     Ok(())
 }
 
@@ -199,11 +213,15 @@ async fn hang(cluster: Arc<Cluster>) -> Result<()> {
 async fn server_down(cluster: Arc<Cluster>) -> Result<()> {
     for how in [Stop::Term, Stop::Kill] {
         cluster.stop_apiserver(3, how).await?;
-        sweep(&cluster, &[], 3).await?.is("... ... ddd", "server-down", "API server worker3 does not answer")?;
+        sweep(&cluster, &[], 3).await?.ensure_matches(
+            "... ... ddd",
+            "server-down",
+            "API server worker3 does not answer",
+        )?;
         sweep(&cluster, &["--node", "worker1"], 3).await?;
         cluster.start_apiserver(3)?;
         cluster.plane.wait_ready().await?;
-        sweep(&cluster, &[], 0).await?.is(WHOLE, "whole", "")?;
+        sweep(&cluster, &[], 0).await?.ensure_matches(ALL_REACHABLE, "whole", "")?;
     }
     Ok(())
 }

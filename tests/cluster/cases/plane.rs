@@ -197,8 +197,8 @@ async fn missing_kinds(cluster: Arc<Cluster>) -> Result<()> {
     let empty = get("/apis/longhorn.io/v1beta2/namespaces/nowhere/volumes").await?;
     ensure!(empty.status == 200 && empty.json()?["items"] == json!([]), "{empty:?}");
     // Without rights a missing kind looks just like an existing one.
-    let nobody = crate::harness::client::Client::new(&cluster.kubeconfig_of("nobody"), "case").await?;
-    let refused = nobody.call(http::Method::GET, "/apis/postgresql.cnpg.io/v1/clusters", &[], None).await?;
+    let unprivileged = crate::harness::client::Client::new(&cluster.kubeconfig_of("nobody"), "case").await?;
+    let refused = unprivileged.call(http::Method::GET, "/apis/postgresql.cnpg.io/v1/clusters", &[], None).await?;
     ensure!(refused.status == 403, "{refused:?}");
     let steps = json!([{ "op": "test", "path": "/spec/unschedulable", "value": true }]);
     let lost = client.try_patch(Patch::Json, "/api/v1/nodes/worker1", &steps).await?;
@@ -225,8 +225,8 @@ async fn budget(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(body["details"]["retryAfterSeconds"].is_null(), "{body}");
     client.merge(&format!("{budgets}/web"), &json!({ "spec": { "minAvailable": 1 } })).await?;
     wait::until(wait::CONTROLLERS, "the eviction to be allowed", || async {
-        let answer = client.evict("case-budget", pod).await?;
-        if answer.status == 201 { Ok(Some(())) } else { bail!("{}", answer.message()) }
+        let response = client.evict("case-budget", pod).await?;
+        if response.status == 201 { Ok(Some(())) } else { bail!("{}", response.message()) }
     })
     .await?;
     wait::until(wait::SHORT, "the pod to go", || async {
@@ -277,10 +277,10 @@ async fn stopped_server(cluster: Arc<Cluster>) -> Result<()> {
 async fn frozen_server(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     cluster.freeze_apiserver(3);
-    let frozen = cluster.client(3).await?.with_limit(Duration::from_secs(2));
+    let frozen = cluster.client(3).await?.with_timeout(Duration::from_secs(2));
     ensure!(frozen.get("/readyz").await.is_err(), "a frozen server answered");
     // Nothing shall happen, and a node that is silent is declared dead after 16 s.
-    wait::holds(Duration::from_secs(18), || async {
+    wait::consistently(Duration::from_secs(18), || async {
         let node = client.get("/api/v1/nodes/worker3").await?;
         ensure!(is_true(&node, "Ready"), "worker3 was declared dead: {node}");
         Ok(())

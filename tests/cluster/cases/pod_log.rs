@@ -22,7 +22,7 @@ use crate::harness::{Cluster, node_name};
 
 pub fn cases() -> Vec<Case> {
     vec![
-        case("pod_log::least_rights", least_rights),
+        case("pod_log::least_rights", least_privilege),
         Case { limit: PERIODS, ..case("pod_log::verdicts_and_delay", verdicts) },
         Case { limit: PERIODS, ..case("pod_log::a_run_counts_each_dial_once", run) },
     ]
@@ -38,7 +38,7 @@ async fn install(cluster: &Arc<Cluster>) -> Result<(Maint, PathBuf)> {
     apply(cluster, "tests/fixtures/deploy-pod-log", &[]).await?;
     wait_served(cluster).await?;
     wait_pods(cluster, NODES).await?;
-    let mut maint = Maint::of_manifests(cluster).await?;
+    let mut maint = Maint::from_manifests(cluster).await?;
     for key in ["start_timeout_seconds", "handover_timeout_seconds", "verify_timeout_seconds"] {
         maint.set_run(key, 300, SETTINGS)?;
     }
@@ -60,7 +60,7 @@ async fn log_of(cluster: &Cluster, node: &str) -> Result<String> {
     Ok(format!("{PODS}/{name}/log?insecureSkipTLSVerifyBackend=true"))
 }
 
-async fn least_rights(cluster: Arc<Cluster>) -> Result<()> {
+async fn least_privilege(cluster: Arc<Cluster>) -> Result<()> {
     let (maint, service) = install(&cluster).await?;
     let probe = cluster.kubeconfig_for(NAMESPACE, "maint-probe").await?;
     let log = log_of(&cluster, "worker1").await?;
@@ -71,12 +71,12 @@ async fn least_rights(cluster: Arc<Cluster>) -> Result<()> {
         (&probe, "/api/v1/namespaces/maint/pods/any/log", 403),
         (&probe, PODS, 403),
     ] {
-        let answer = Client::new(who, "case").await?.call(Method::GET, path, &[], None).await?;
-        ensure!(answer.status == code, "{} {path}: {answer:?}", who.display());
+        let response = Client::new(who, "case").await?.call(Method::GET, path, &[], None).await?;
+        ensure!(response.status == code, "{} {path}: {response:?}", who.display());
     }
     // Whoever forgets the setting gets no green.
     maint.write_settings("")?;
-    maint.verb_of(&service, 1, MATRIX, 4).await.map(drop)
+    maint.cli_as(&service, 1, MATRIX, 4).await.map(drop)
 }
 
 async fn verdicts(cluster: Arc<Cluster>) -> Result<()> {
@@ -90,12 +90,16 @@ async fn verdicts(cluster: Arc<Cluster>) -> Result<()> {
     // This it cannot see.
     cluster.set_kubelet_healthy("worker1", false)?;
     let (mark, start) = (cluster.audit_mark(), Instant::now());
-    let mut watch = Watch::start(&cluster, maint.command_of(&service, 1, MATRIX)?).await?;
-    watch.next().await?.is(".x. ... ...", "pair", "API server worker1 has no session to worker2's agent")?;
+    let mut watch = Watch::start(&cluster, maint.command_as(&service, 1, MATRIX)?).await?;
+    watch.next().await?.ensure_matches(
+        ".x. ... ...",
+        "pair",
+        "API server worker1 has no session to worker2's agent",
+    )?;
     println!("\nfigure matrix.pod_log.first_answer {:.1} s", start.elapsed().as_secs_f64());
 
     let start = Instant::now();
-    cluster.mend(1, "worker2")?;
+    cluster.restore_tunnel(1, "worker2")?;
     cluster.cut(2, "worker1", Tunnel::CutKeepingLive)?;
     let orphan = json!({ "propagationPolicy": "Orphan" });
     let daemon_set = "/apis/apps/v1/namespaces/maint-probe/daemonsets/maint-probe";
@@ -107,12 +111,12 @@ async fn verdicts(cluster: Arc<Cluster>) -> Result<()> {
     client.delete(&format!("{PODS}?fieldSelector=spec.nodeName%3Dworker3"), None).await?;
     cluster.stop_apiserver(3, Stop::Kill).await?;
     let report = watch.next().await?;
-    for words in ["no pod of namespace maint-probe runs on worker3", "probe pod-log is weak"] {
-        report.is("..? x.? ddd", "several", words)?;
+    for text in ["no pod of namespace maint-probe runs on worker3", "probe pod-log is weak"] {
+        report.ensure_matches("..? x.? ddd", "several", text)?;
     }
     println!("figure matrix.pod_log.cut_seen {:.1} s", start.elapsed().as_secs_f64());
-    let asked = cluster.audit_since(&mark)?;
-    ensure!(asked.0.iter().all(|entry| entry.resource != "nodes/proxy"), "nodes/proxy was asked for");
+    let requests = cluster.audit_since(&mark)?;
+    ensure!(requests.0.iter().all(|entry| entry.resource != "nodes/proxy"), "nodes/proxy was asked for");
     Ok(())
 }
 
@@ -123,7 +127,7 @@ async fn run(cluster: Arc<Cluster>) -> Result<()> {
     let dials = || (1..=NODES).map(|j| cluster.connects(1, &node_name(j))).sum::<Result<u64>>();
     let (mark, before) = (cluster.audit_mark(), dials()?);
     maint.start(REPLICAS[0], 1)?;
-    maint.ask("by-logs", "worker3", "reboot", "pod", json!({})).await?;
+    maint.create_run("by-logs", "worker3", "reboot", "pod", json!({})).await?;
     maint.wait_phase("by-logs", "Verifying", PERIODS).await?;
     let (start, returned) = (Instant::now(), cluster.connects(1, "worker3")?);
     let record = maint.wait_phase("by-logs", "Succeeded", PERIODS).await?;
@@ -132,8 +136,8 @@ async fn run(cluster: Arc<Cluster>) -> Result<()> {
     ensure!(record["status"]["matrix"]["after"] == "9/9 (weak probe pod-log)", "{}", record["status"]);
     ensure!(cluster.connects(1, "worker3")? >= returned + 2, "two sweeps on less than two dials");
     let log = cluster.audit_since(&mark)?.by(&Maint::user("maint-probe"));
-    let asked = log.0.iter().filter(|entry| entry.server == 1 && entry.resource == "pods/log");
-    let asked = u64::try_from(asked.filter(|entry| entry.stage == "ResponseComplete").count())?;
-    ensure!(asked == dials()? - before, "{asked} requests, {} dials", dials()? - before);
+    let requests = log.0.iter().filter(|entry| entry.server == 1 && entry.resource == "pods/log");
+    let requests = u64::try_from(requests.filter(|entry| entry.stage == "ResponseComplete").count())?;
+    ensure!(requests == dials()? - before, "{requests} requests, {} dials", dials()? - before);
     Ok(())
 }

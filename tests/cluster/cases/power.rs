@@ -6,7 +6,7 @@ use anyhow::{Context, Result, anyhow, ensure};
 use maint_engine::client::{Fetch as _, HttpFetch};
 use serde_json::{Value, json};
 
-use super::kured_partner::ensure_only_words;
+use super::kured_partner::ensure_only_reporting_writes;
 use super::{Case, case, check, deploy};
 use crate::harness::audit::Entry;
 use crate::harness::cnpg::Database;
@@ -29,40 +29,41 @@ pub fn cases() -> Vec<Case> {
 }
 
 /// A first installation: all nodes unproven, one post-check.
-async fn adopted(cluster: &Arc<Cluster>, monitor: &str) -> Result<Maint> {
+async fn first_install(cluster: &Arc<Cluster>, monitor: &str) -> Result<Maint> {
     deploy::install(cluster).await?;
-    let mut maint = Maint::of_manifests_with(cluster, &format!("monitor = {{ {monitor} }}")).await?;
+    let mut maint = Maint::from_manifests_with(cluster, &format!("monitor = {{ {monitor} }}")).await?;
     maint.start(REPLICAS[0], 1)?;
     report(cluster, "no node was proven yet", "clear").await?;
-    all_are_proven(cluster).await?;
+    wait_all_verified(cluster).await?;
     Ok(maint)
 }
 
 /// Waits for a report with these words in its verdict line; gives its name.
-async fn report(cluster: &Cluster, words: &str, verdict: &str) -> Result<String> {
-    wait::until(VERDICT, format!("a report `{words}` that is {verdict}"), || async {
+async fn report(cluster: &Cluster, fragment: &str, verdict: &str) -> Result<String> {
+    wait::until(VERDICT, format!("a report `{fragment}` that is {verdict}"), || async {
         let reports = cluster.any_client().await?.list(REPORTS).await?;
         let line = |report: &Value| report["status"]["message"].to_string();
-        let found = reports.iter().find(|one| line(one).contains(words) && one["status"]["verdict"] == verdict);
+        let found = reports.iter().find(|one| line(one).contains(fragment) && one["status"]["verdict"] == verdict);
         let found = found.with_context(|| reports.iter().map(line).collect::<String>())?;
         Ok(found["metadata"]["name"].as_str().map(String::from))
     })
     .await
 }
 
-async fn proven(cluster: &Cluster) -> Result<usize> {
-    let is_proven = |node: &&Value| {
-        let proof = node["metadata"]["annotations"]["maint.dev/proven"].as_str().unwrap_or_default();
-        proof.contains(&node["status"]["nodeInfo"]["bootID"].to_string())
+async fn verified_count(cluster: &Cluster) -> Result<usize> {
+    let is_verified = |node: &&Value| {
+        let annotation = node["metadata"]["annotations"]["maint.dev/proven"].as_str().unwrap_or_default();
+        annotation.contains(&node["status"]["nodeInfo"]["bootID"].to_string())
     };
-    Ok(cluster.nodes().await?.iter().filter(is_proven).count())
+    Ok(cluster.nodes().await?.iter().filter(is_verified).count())
 }
 
-async fn all_are_proven(cluster: &Cluster) -> Result<()> {
-    wait::until(VERDICT, "three proofs", || async { Ok((proven(cluster).await? == NODES.len()).then_some(())) }).await
+async fn wait_all_verified(cluster: &Cluster) -> Result<()> {
+    wait::until(VERDICT, "three proofs", || async { Ok((verified_count(cluster).await? == NODES.len()).then_some(())) })
+        .await
 }
 
-async fn told(maint: &Maint, report: &str, kinds: &[&str]) -> Result<()> {
+async fn wait_notified(maint: &Maint, report: &str, kinds: &[&str]) -> Result<()> {
     wait::until(wait::SHORT, format!("messages {kinds:?}"), || async {
         let got = maint.webhooks.kinds(report);
         if got == kinds { Ok(Some(())) } else { Err(anyhow!("{got:?}")) }
@@ -70,7 +71,7 @@ async fn told(maint: &Maint, report: &str, kinds: &[&str]) -> Result<()> {
     .await
 }
 
-async fn scraped(lines: &[&str]) -> Result<()> {
+async fn wait_metrics(lines: &[&str]) -> Result<()> {
     wait::until(wait::SHORT, format!("metrics {lines:?}"), || async {
         let (_, body) =
             HttpFetch::default().get(&format!("http://{}/metrics", ADDRESSES[0])).await.map_err(|why| anyhow!(why))?;
@@ -84,37 +85,37 @@ async fn scraped(lines: &[&str]) -> Result<()> {
 /// By the audit log, of the service and of the verbs; gives the number of writes.
 fn ensure_nothing_was_touched(cluster: &Cluster, mark: &str) -> Result<usize> {
     let log = cluster.audit_since(mark)?.by("maint/");
-    ensure!(log.0.iter().any(Entry::only_proves), "not even a proof is in the log");
-    ensure_only_words(&log).map(|()| log.writes().len())
+    ensure!(log.0.iter().any(Entry::only_marks_verified), "not even a proof is in the log");
+    ensure_only_reporting_writes(&log).map(|()| log.writes().len())
 }
 
 async fn between_runs(cluster: Arc<Cluster>) -> Result<()> {
     let mark = cluster.audit_mark();
-    let maint = adopted(&cluster, "look_seconds = 2, sweep_seconds = 3").await?;
+    let maint = first_install(&cluster, "look_seconds = 2, sweep_seconds = 3").await?;
     let cell = r#"maint_matrix_cell_up{apiserver="worker1",node="worker2"}"#;
     cluster.cut(1, "worker2", Tunnel::CutKeepingLive)?;
     let name = report(&cluster, "worker1 -> worker2", "blocked").await?;
-    scraped(&["maint_matrix_broken 1", &format!("{cell} 0")]).await?;
-    let (status, text) = (maint.verb(1, &["status"], 3).await?, maint.verb(1, &["report", "sweep"], 3).await?);
+    wait_metrics(&["maint_matrix_broken 1", &format!("{cell} 0")]).await?;
+    let (status, text) = (maint.cli(1, &["status"], 3).await?, maint.cli(1, &["report", "sweep"], 3).await?);
     ensure!(status.contains(&format!("NOT WHOLE: maint report {name}")) && text.contains(SENTENCE), "{status}{text}");
     println!("\n{status}\n{text}");
-    cluster.mend(1, "worker2")?;
+    cluster.restore_tunnel(1, "worker2")?;
     report(&cluster, "worker1 -> worker2", "clear").await?;
-    scraped(&["maint_matrix_broken 0", &format!("{cell} 1")]).await?;
-    told(&maint, &name, &["matrix", "matrix"]).await?;
-    maint.verb(1, &["report", &name, "--accept", "it is over", "--as", "a case"], 6).await?;
+    wait_metrics(&["maint_matrix_broken 0", &format!("{cell} 1")]).await?;
+    wait_notified(&maint, &name, &["matrix", "matrix"]).await?;
+    maint.cli(1, &["report", &name, "--accept", "it is over", "--as", "a case"], 6).await?;
 
     cluster.stop_apiserver(3, Stop::Term).await?;
     cluster.start_apiserver(3)?;
     let name = report(&cluster, "API server worker3 came back", "clear").await?;
-    told(&maint, &name, &["post-check"]).await?;
-    old_reports_go(&cluster).await?;
+    wait_notified(&maint, &name, &["post-check"]).await?;
+    old_reports_are_pruned(&cluster).await?;
     deploy::ensure_used("delete", "maintenancereports", &cluster.audit_since(&mark)?.by("maint/"))?;
     ensure_nothing_was_touched(&cluster, &mark).map(drop)
 }
 
 /// Of sweeps that are over and have nothing to tell, twenty stay.
-async fn old_reports_go(cluster: &Cluster) -> Result<()> {
+async fn old_reports_are_pruned(cluster: &Cluster) -> Result<()> {
     let client = cluster.client(1).await?;
     for index in 10..31 {
         let name = format!("old-{index}");
@@ -129,12 +130,12 @@ async fn old_reports_go(cluster: &Cluster) -> Result<()> {
 }
 
 /// Waits until `maint post-check` ends with 3, has this line first, and these words in it.
-async fn comes_first(cluster: &Cluster, id: &str, words: &str) -> Result<()> {
+async fn wait_first_blocker(cluster: &Cluster, id: &str, fragment: &str) -> Result<()> {
     wait::until(VERDICT, format!("{id} to come first"), || async {
         let run = check::maint(cluster, &cluster.kubeconfig_path(), &["post-check", "--timeout", "0s"]).await?;
         let first = run.stdout.lines().nth(3).unwrap_or_default();
         ensure!(
-            run.exit == 3 && run.stdout.starts_with(&format!("BLOCKED by {id} ")) && first.contains(words),
+            run.exit == 3 && run.stdout.starts_with(&format!("BLOCKED by {id} ")) && first.contains(fragment),
             "{}",
             run.stdout
         );
@@ -145,50 +146,50 @@ async fn comes_first(cluster: &Cluster, id: &str, words: &str) -> Result<()> {
 
 async fn off_and_on(cluster: Arc<Cluster>) -> Result<()> {
     let mark = cluster.audit_mark();
-    let mut maint = adopted(&cluster, "look_seconds = 2, post_check_timeout_seconds = 5").await?;
+    let mut maint = first_install(&cluster, "look_seconds = 2, post_check_timeout_seconds = 5").await?;
     maint.kill(REPLICAS[0]);
     for node in NODES {
         cluster.power_off(node).await?;
     }
-    maint.verb(1, &["post-check", "--timeout", "1s"], 7).await?;
+    maint.cli(1, &["post-check", "--timeout", "1s"], 7).await?;
     cluster.cut(1, "worker2", Tunnel::Cut)?;
     for node in &NODES[..2] {
         cluster.power_on(node).await?;
     }
-    comes_first(&cluster, "nodes-ready", "worker3").await?;
+    wait_first_blocker(&cluster, "nodes-ready", "worker3").await?;
     cluster.power_on("worker3").await?;
     cluster.wait_servers().await?;
     maint.start(REPLICAS[0], 1)?;
 
     // The incident: all is Ready, and one API server does not reach one kubelet.
-    comes_first(&cluster, "kubelet-reachability", SENTENCE).await?;
+    wait_first_blocker(&cluster, "kubelet-reachability", SENTENCE).await?;
     let name = report(&cluster, "kubelet-reachability (KubeletUnreachable)", "blocked").await?;
-    told(&maint, &name, &["post-check"]).await?;
-    scraped(&[r#"maint_post_check_state{state="blocked"} 1"#]).await?;
-    println!("\n{}", maint.verb(1, &["report", "post-check"], 3).await?);
-    let text = maint.verb(1, &["check", "worker3"], 3).await?;
+    wait_notified(&maint, &name, &["post-check"]).await?;
+    wait_metrics(&[r#"maint_post_check_state{state="blocked"} 1"#]).await?;
+    println!("\n{}", maint.cli(1, &["report", "post-check"], 3).await?);
+    let text = maint.cli(1, &["check", "worker3"], 3).await?;
     ensure!(text.contains("BLOCKED by control (PostCheckRed)"), "{text}");
-    maint.verb(1, &["report", &name, "--accept", "k3s is restarted next", "--as", "a case"], 0).await?;
-    let text = maint.verb(1, &["check", "worker3"], 3).await?;
+    maint.cli(1, &["report", &name, "--accept", "k3s is restarted next", "--as", "a case"], 0).await?;
+    let text = maint.cli(1, &["check", "worker3"], 3).await?;
     ensure!(!text.contains("BLOCKED by control") && text.contains("which a case accepted"), "{text}");
 
     // Between two faults all is whole for a moment, which is not the service's to see.
     maint.stop(REPLICAS[0]);
-    cluster.mend(1, "worker2")?;
-    one_fault_after_the_other(&cluster).await?;
-    ensure!(proven(&cluster).await? == 0, "a node was proven before all was whole");
+    cluster.restore_tunnel(1, "worker2")?;
+    inject_each_fault(&cluster).await?;
+    ensure!(verified_count(&cluster).await? == 0, "a node was proven before all was whole");
     maint.start(REPLICAS[0], 1)?;
-    maint.verb(1, &["post-check", "--settle", "1s", "--timeout", "50s"], 0).await?;
-    all_are_proven(&cluster).await?;
-    maint.verb(1, &["report", &name], 0).await?;
-    told(&maint, &name, &["post-check", "post-check"]).await?;
+    maint.cli(1, &["post-check", "--settle", "1s", "--timeout", "50s"], 0).await?;
+    wait_all_verified(&cluster).await?;
+    maint.cli(1, &["report", &name], 0).await?;
+    wait_notified(&maint, &name, &["post-check", "post-check"]).await?;
     println!("{}", maint.webhooks.texts().join("\n"));
     println!("figure power_cycle.own_writes {} requests", ensure_nothing_was_touched(&cluster, &mark)?);
     Ok(())
 }
 
 /// An object that is wrong: collection, object, the line that names it, its words.
-fn wrong_objects() -> [(&'static str, Value, &'static str, &'static str); 4] {
+fn faulty_objects() -> [(&'static str, Value, &'static str, &'static str); 4] {
     let daemon_sets = "/apis/apps/v1/namespaces/power/daemonsets";
     let unready = |app: &str| {
         json!({ "apiVersion": "apps/v1", "kind": "DaemonSet", "spec": { "selector": { "matchLabels": { "k8s-app": app } },
@@ -212,44 +213,44 @@ fn wrong_objects() -> [(&'static str, Value, &'static str, &'static str); 4] {
     ]
 }
 
-async fn one_fault_after_the_other(cluster: &Cluster) -> Result<()> {
+async fn inject_each_fault(cluster: &Cluster) -> Result<()> {
     let client = cluster.client(1).await?;
     cluster.freeze_apiserver(3);
-    comes_first(cluster, "control-plane", "API server worker3").await?;
+    wait_first_blocker(cluster, "control-plane", "API server worker3").await?;
     cluster.thaw_apiserver(3);
 
     cluster.voters.set(3, Voter::Learner);
-    comes_first(cluster, "control-plane", "worker3 is no voter").await?;
+    wait_first_blocker(cluster, "control-plane", "worker3 is no voter").await?;
     cluster.voters.set(3, Voter::Member);
 
     let cordon = |on: bool| json!({ "spec": { "unschedulable": on } });
     client.merge("/api/v1/nodes/worker3?fieldManager=kured", &cordon(true)).await?;
-    comes_first(cluster, "cordons", "worker3 is cordoned by kured").await?;
+    wait_first_blocker(cluster, "cordons", "worker3 is cordoned by kured").await?;
     client.merge("/api/v1/nodes/worker3", &cordon(false)).await?;
 
     cluster.set_volume("pvc-home", Volume::Waiting(3)).await?;
-    comes_first(cluster, "longhorn-volumes", "it waits until").await?;
+    wait_first_blocker(cluster, "longhorn-volumes", "it waits until").await?;
     cluster.set_volume("pvc-home", Volume::Healthy).await?;
 
     cluster.namespace("power").await?;
-    for (collection, mut object, id, words) in wrong_objects() {
+    for (collection, mut object, id, fragment) in faulty_objects() {
         object["metadata"] = json!({ "name": "left" });
         client.create(collection, &object).await?;
         if let Some(status) = object.get("status") {
             client.merge(&format!("{collection}/left/status"), &json!({ "status": status })).await?;
         }
-        let seen = comes_first(cluster, id, words).await;
+        let seen = wait_first_blocker(cluster, id, fragment).await;
         client.delete(&format!("{collection}/left"), None).await.and(seen)?;
     }
 
     Database::create(cluster, "power", ["worker1", "worker2"]).await?;
     let database = "/apis/postgresql.cnpg.io/v1/namespaces/power/clusters/db";
     client.merge(database, &json!({ "spec": { "instances": 3 } })).await?;
-    comes_first(cluster, "databases", "power/db").await?;
+    wait_first_blocker(cluster, "databases", "power/db").await?;
     client.delete(database, None).await?;
 
     // No autoscaler scales what has no replica.
     client.merge(objects::COREDNS, &json!({ "spec": { "replicas": 0 } })).await?;
-    comes_first(cluster, "coredns-replicas", "DNS").await?;
+    wait_first_blocker(cluster, "coredns-replicas", "DNS").await?;
     client.merge(objects::COREDNS, &json!({ "spec": { "replicas": 2 } })).await.map(drop)
 }

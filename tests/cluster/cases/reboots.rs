@@ -183,8 +183,8 @@ async fn reset_heals(cluster: Arc<Cluster>) -> Result<()> {
     for i in 1..=NODES {
         let client = cluster.client(i).await?;
         for node in (1..=NODES).map(node_name) {
-            let answer = client.plain_healthz(&node).await?;
-            ensure!(answer.status == 200, "server {i}, {node}: {answer:?}");
+            let response = client.plain_healthz(&node).await?;
+            ensure!(response.status == 200, "server {i}, {node}: {response:?}");
         }
     }
     let group = format!("/apis/longhorn.io/v1beta2/namespaces/{NAMESPACE}");

@@ -12,16 +12,16 @@ use anyhow::{Context, Result, ensure};
 use maint_core::api::names::CANARY;
 use serde_json::json;
 
-use super::run::{NODE, RUN, ensure_released, ensure_tidy};
+use super::run::{NODE, RUN, ensure_cleaned_up, ensure_released};
 use super::run_dns::QUICK;
 use super::{Case, case, deploy};
 use crate::harness::audit::{Entry, Log};
-use crate::harness::maint::{Maint, REPLICAS, story};
+use crate::harness::maint::{Maint, REPLICAS, describe_run};
 use crate::harness::{Cluster, wait};
 use server::{RIGHT, Reply, SERVFAIL, Server};
 
 pub fn cases() -> Vec<Case> {
-    vec![case("run::canary_holds_and_is_tried_anew", holds_and_is_tried_anew)]
+    vec![case("run::canary_holds_and_is_tried_anew", holds_and_is_retried)]
 }
 
 const NAME: &str = "canary";
@@ -39,9 +39,9 @@ async fn run_pod(cluster: &Cluster, udp: Reply) -> Result<()> {
     let (container, server) = (&pod["spec"]["containers"][0], Server::bind().await?);
     let file = cluster.folder().join("termination-log");
     let mut command = Command::new(cluster.maint_binary());
-    for word in container["args"].as_array().context("no arguments")? {
-        let word = if *word == container["terminationMessagePath"] { file.to_str() } else { word.as_str() };
-        command.arg(word.context("no text")?);
+    for item in container["args"].as_array().context("no arguments")? {
+        let item = if *item == container["terminationMessagePath"] { file.to_str() } else { item.as_str() };
+        command.arg(item.context("no text")?);
     }
     command.arg("--server").arg(server.address.to_string());
     let ended = server.serve(udp, RIGHT, cluster.run_in_hub(command, wait::SHORT)).await??.status;
@@ -59,51 +59,51 @@ async fn wait_gone(cluster: &Cluster) -> Result<()> {
 
 /// What was done to the pod, written of the canary, and the uncordon, in order.
 fn order(log: &Log) -> String {
-    let word = |entry: &Entry| match entry.request["status"]["canary"].as_object() {
+    let item = |entry: &Entry| match entry.request["status"]["canary"].as_object() {
         _ if entry.namespace == CANARY => Some(entry.verb.clone()),
         _ if entry.sets_unschedulable() == Some(false) => Some("uncordon".to_owned()),
         canary => canary.map(|canary| {
             format!("{}:{}", canary["attempt"], canary.get("reason").and_then(|one| one.as_str()).unwrap_or("begun"))
         }),
     };
-    let mut words: Vec<String> = Vec::new();
-    for word in log.writes().into_iter().filter_map(word) {
-        if !(word.contains(':') && words.contains(&word)) {
-            words.push(word);
+    let mut steps: Vec<String> = Vec::new();
+    for item in log.writes().into_iter().filter_map(item) {
+        if !(item.contains(':') && steps.contains(&item)) {
+            steps.push(item);
         }
     }
-    words.join(" ")
+    steps.join(" ")
 }
 
-async fn holds_and_is_tried_anew(cluster: Arc<Cluster>) -> Result<()> {
+async fn holds_and_is_retried(cluster: Arc<Cluster>) -> Result<()> {
     deploy::install(&cluster).await?;
     deploy::apply(&cluster, "deploy/canary", &[]).await?;
-    let mut maint = Maint::of_manifests(&cluster).await?;
+    let mut maint = Maint::from_manifests(&cluster).await?;
     QUICK.iter().try_for_each(|(key, value)| maint.set_run(key, *value, SETTINGS))?;
     maint.offer_lease().await?;
     let mark = cluster.audit_mark();
     maint.start(REPLICAS[0], 1)?;
-    maint.ask(NAME, NODE, "service-restart", "external", json!({})).await?;
+    maint.create_run(NAME, NODE, "service-restart", "external", json!({})).await?;
     maint.wait_phase(NAME, "Returning", RUN).await?;
-    maint.verb(1, &["done", NAME, "--as", "a case"], 0).await?;
+    maint.cli(1, &["done", NAME, "--as", "a case"], 0).await?;
 
     run_pod(&cluster, SERVFAIL).await?;
     maint.wait_phase(NAME, "Held", RUN).await?;
     wait_gone(&cluster).await?;
-    let shown = maint.verb(1, &["show", NAME], 0).await?;
+    let shown = maint.cli(1, &["show", NAME], 0).await?;
     for part in ["maint explain CanaryFailed", "attempt 1", "UDP 0/200 (200 SERVFAIL) and TCP 200/200"] {
         ensure!(shown.contains(part), "no `{part}` in {shown}");
     }
 
-    maint.verb(1, &["resume", NAME, "--as", "a case"], 0).await?;
+    maint.cli(1, &["resume", NAME, "--as", "a case"], 0).await?;
     run_pod(&cluster, RIGHT).await?;
     maint.kill_leader().await?;
     maint.start(REPLICAS[1], 3)?;
     let record = maint.wait_phase(NAME, "Succeeded", RUN).await?;
     let counts = &record["status"]["canary"]["result"]["udp"];
-    ensure!(*counts == json!({ "asked": 200, "answered": 200 }), "{}", story(&record));
+    ensure!(*counts == json!({ "asked": 200, "answered": 200 }), "{}", describe_run(&record));
     ensure_released(&cluster, NODE).await?;
-    ensure_tidy(&cluster, &maint, NAME).await?;
+    ensure_cleaned_up(&cluster, &maint, NAME).await?;
     wait_gone(&cluster).await?;
     // A new leader writes its term on the node first, and may delete the pod in that step.
     let done =

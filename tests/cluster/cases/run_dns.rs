@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::run::RUN;
 use super::{Case, case};
-use crate::harness::client::Lines;
+use crate::harness::client::WatchEvents;
 use crate::harness::maint::{Maint, REPLICAS};
 use crate::harness::objects::{COREDNS, COREDNS_HPA, DNS_SLICES, ready_dns_nodes};
 use crate::harness::{Cluster, wait};
@@ -25,7 +25,7 @@ pub const QUICK: &[(&str, u64)] = &[("sweeps", 1), ("settle_for_seconds", 0)];
 const NAME: &str = "dns";
 
 /// Seconds for which fewer than `replicas` endpoints are ready, the next time that it happens.
-async fn dip(mut slices: Lines, replicas: usize) -> Result<f64> {
+async fn dip(mut slices: WatchEvents, replicas: usize) -> Result<f64> {
     let mut since = None;
     loop {
         let event = slices.next().await?.context("the watch ended before DNS was back")?;
@@ -46,24 +46,24 @@ async fn drain(cluster: &Cluster, maint: &Maint, replicas: usize) -> Result<f64>
     })
     .await?;
     let slices = client.watch(&format!("{DNS_SLICES}&watch=1&timeoutSeconds=120")).await?;
-    maint.ask(NAME, &nodes[0], "service-restart", "external", json!({ "strategy": "drain" })).await?;
+    maint.create_run(NAME, &nodes[0], "service-restart", "external", json!({ "strategy": "drain" })).await?;
     let seconds = dip(slices, replicas).await?;
     let back = |record: &Value| record["status"]["phase"] == "Returning" && record["status"]["dns"]["changes"] == 2;
-    maint.wait_record(NAME, "two changes of DNS", RUN, back).await?;
+    maint.wait_run(NAME, "two changes of DNS", RUN, back).await?;
     Ok(seconds)
 }
 
 /// Ends the run, whose last message and story must say `words`; gives its figures, and the numbers of its events.
-async fn finish(maint: &Maint, figure: &str, dip: f64, words: &str) -> Result<(Value, Value)> {
-    maint.verb(1, &["done", NAME, "--as", "a case"], 0).await?;
+async fn finish(maint: &Maint, figure: &str, dip: f64, fragment: &str) -> Result<(Value, Value)> {
+    maint.cli(1, &["done", NAME, "--as", "a case"], 0).await?;
     let dns = maint.wait_phase(NAME, "Succeeded", RUN).await?["status"]["dns"].take();
     println!("\nfigure dns.{figure}.min_ready {} endpoints", dns["minReady"]);
     println!("figure dns.{figure}.zero_ready {} s", dns["zeroReadySeconds"]);
     println!("figure dns.{figure}.unknown {} s", dns["unknownSeconds"]);
     println!("figure dns.{figure}.dip_seen_by_the_test {dip:.2} s");
-    maint.wait_told(NAME, &["started", "go", "finished"]).await?;
-    for text in [maint.webhooks.texts().concat(), maint.verb(1, &["show", NAME], 0).await?] {
-        ensure!(text.contains(words), "no `{words}` in {text}");
+    maint.wait_notified(NAME, &["started", "go", "finished"]).await?;
+    for text in [maint.webhooks.texts().concat(), maint.cli(1, &["show", NAME], 0).await?] {
+        ensure!(text.contains(fragment), "no `{fragment}` in {text}");
     }
     let events = dns["events"].as_array().into_iter().flatten().map(|event| event["ready"].clone()).collect();
     Ok((dns, events))

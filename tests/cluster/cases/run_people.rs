@@ -5,13 +5,13 @@ use std::sync::Arc;
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use super::run::{NODE, RUN, ensure_only_own_writes, evicted, going, reboots};
+use super::run::{NODE, RUN, ensure_only_own_writes, evicted, pods_to_evict, reboots};
 use super::{Case, case};
-use crate::harness::maint::{Maint, story};
+use crate::harness::maint::{Maint, describe_run};
 use crate::harness::{Cluster, wait};
 
 pub fn cases() -> Vec<Case> {
-    vec![case("run::cordon_of_a_person_stays", their_cordon), case("run::budget_backs_out", budget_backs_out)]
+    vec![case("run::cordon_of_a_person_stays", user_cordon), case("run::budget_backs_out", budget_backs_out)]
 }
 
 async fn node(cluster: &Cluster) -> Result<Value> {
@@ -19,10 +19,10 @@ async fn node(cluster: &Cluster) -> Result<Value> {
 }
 
 /// Waits until maint has looked at the node again: a change of it wakes the leader, which reads all that its gates ask.
-async fn another_look(cluster: &Cluster, maint: &Maint) -> Result<()> {
+async fn wait_next_poll(cluster: &Cluster, maint: &Maint) -> Result<()> {
     let mark = cluster.audit_mark();
-    let nudge = json!({ "metadata": { "annotations": { "test/nudge": mark } } });
-    cluster.any_client().await?.merge(&format!("/api/v1/nodes/{NODE}"), &nudge).await?;
+    let touch = json!({ "metadata": { "annotations": { "test/nudge": mark } } });
+    cluster.any_client().await?.merge(&format!("/api/v1/nodes/{NODE}"), &touch).await?;
     wait::until(wait::SHORT, "another look", || async {
         let log = maint.log_since(&mark)?;
         let read = log.0.iter().any(|entry| entry.verb == "list" && entry.resource == "volumes" && entry.code == 200);
@@ -32,13 +32,13 @@ async fn another_look(cluster: &Cluster, maint: &Maint) -> Result<()> {
 }
 
 /// An unattended record waits; a manual one is allowed, and leaves the cordon.
-async fn their_cordon(cluster: Arc<Cluster>) -> Result<()> {
+async fn user_cordon(cluster: Arc<Cluster>) -> Result<()> {
     let maint = Maint::up(&cluster, &[], [1, 3]).await?;
     let kubectl = cluster.admin(1, "kubectl").await?;
     let cordon = json!({ "spec": { "unschedulable": true } });
     kubectl.strategic(&format!("/api/v1/nodes/{NODE}?fieldManager=kubectl-cordon"), &cordon).await?;
     let mark = cluster.audit_mark();
-    maint.ask("wish-1", NODE, "reboot", "pod", json!({ "trigger": "unattended" })).await?;
+    maint.create_run("wish-1", NODE, "reboot", "pod", json!({ "trigger": "unattended" })).await?;
     let blocked = |record: &Value| {
         record["status"]["findings"]
             .as_array()
@@ -46,24 +46,24 @@ async fn their_cordon(cluster: Arc<Cluster>) -> Result<()> {
             .flatten()
             .any(|finding| finding["reason"] == "TargetCordonedByOther")
     };
-    maint.wait_record("wish-1", "the finding", wait::SHORT, blocked).await?;
-    another_look(&cluster, &maint).await?;
-    let record = maint.record("wish-1").await?;
-    ensure!(record["status"]["phase"] == "Pending" && blocked(&record), "{}", story(&record));
+    maint.wait_run("wish-1", "the finding", wait::SHORT, blocked).await?;
+    wait_next_poll(&cluster, &maint).await?;
+    let record = maint.get_run("wish-1").await?;
+    ensure!(record["status"]["phase"] == "Pending" && blocked(&record), "{}", describe_run(&record));
     let log = maint.log_since(&mark)?;
     ensure_only_own_writes(&log).context("for a wish that is blocked")?;
-    maint.verb(1, &["cancel", "wish-1", "--as", "a case"], 0).await?;
+    maint.cli(1, &["cancel", "wish-1", "--as", "a case"], 0).await?;
     maint.wait_phase("wish-1", "Cancelled", wait::SHORT).await?;
 
-    maint.ask("manual-1", NODE, "service-restart", "external", json!({})).await?;
+    maint.create_run("manual-1", NODE, "service-restart", "external", json!({})).await?;
     let record = maint.wait_phase("manual-1", "Returning", RUN).await?;
     ensure!(record["status"]["node"]["wasUnschedulable"] == true, "{}", record["status"]["node"]);
-    maint.verb(1, &["done", "manual-1", "--as", "a case"], 0).await?;
+    maint.cli(1, &["done", "manual-1", "--as", "a case"], 0).await?;
     let record = maint.wait_phase("manual-1", "Succeeded", RUN).await?;
     let warned = record["status"]["warnings"].as_array().is_some_and(|all| {
         all.iter().any(|warning| warning.as_str().is_some_and(|text| text.contains("that cordon stays")))
     });
-    ensure!(warned, "not said that the cordon stays: {}", story(&record));
+    ensure!(warned, "not said that the cordon stays: {}", describe_run(&record));
     let node = node(&cluster).await?;
     ensure!(node["spec"]["unschedulable"] == true, "the person's cordon is gone");
     ensure!(
@@ -101,23 +101,23 @@ async fn budget_backs_out(cluster: Arc<Cluster>) -> Result<()> {
     let held: Vec<_> = held.filter_map(|pod| pod["metadata"]["name"].as_str()).collect();
     ensure!(!held.is_empty(), "no pod of the budget is on {NODE}");
     let maint = Maint::up(&cluster, &[("drain_timeout_seconds", 10)], [1, 3]).await?;
-    let (going, mark) = (going(&cluster, NODE).await?, cluster.audit_mark());
-    let shown = maint.verb(1, &["reboot", NODE, "--action", "pod", "--yes", "--as", "a case"], 5).await?;
+    let (to_evict, mark) = (pods_to_evict(&cluster, NODE).await?, cluster.audit_mark());
+    let shown = maint.cli(1, &["reboot", NODE, "--action", "pod", "--yes", "--as", "a case"], 5).await?;
     ensure!(shown.contains("shop-budget"), "the budget is not named: {shown}");
-    let name = maint.only_record().await?;
-    let record = maint.record(&name).await?;
-    let (told, status) = (story(&record), &record["status"]);
-    ensure!(status["phase"] == "Failed", "{told}");
-    ensure!(status["outcome"] == "DrainDeadline", "{told}");
+    let name = maint.only_run().await?;
+    let record = maint.get_run(&name).await?;
+    let (details, status) = (describe_run(&record), &record["status"]);
+    ensure!(status["phase"] == "Failed", "{details}");
+    ensure!(status["outcome"] == "DrainDeadline", "{details}");
     let message = status["message"].as_str().unwrap_or("");
-    ensure!(held.iter().all(|pod| message.contains(pod)), "{held:?} not named: {told}");
-    ensure!(message.contains("shop-budget"), "the budget is not named: {told}");
-    ensure!(told.contains("BackingOut"), "{told}");
+    ensure!(held.iter().all(|pod| message.contains(pod)), "{held:?} not named: {details}");
+    ensure!(message.contains("shop-budget"), "the budget is not named: {details}");
+    ensure!(details.contains("BackingOut"), "{details}");
     let node = node(&cluster).await?;
     ensure!(node["spec"]["unschedulable"].is_null(), "still cordoned");
     ensure!(node["metadata"]["annotations"]["maint.dev/owner"].is_null(), "owner left");
     let log = cluster.audit_since(&mark)?;
-    evicted(&log, &going)?;
+    evicted(&log, &to_evict)?;
     // The budget is asked before its pods are, so that none is sent that must be refused.
     let shop = log.evictions().into_iter().filter(|entry| entry.namespace == "case-run").collect::<Vec<_>>();
     ensure!(shop.is_empty(), "{shop:?}");
@@ -128,5 +128,5 @@ async fn budget_backs_out(cluster: Arc<Cluster>) -> Result<()> {
         "deleted around the budget: {:?}",
         log.deletes("pods")
     );
-    maint.wait_told(&name, &["started", "backed-out"]).await
+    maint.wait_notified(&name, &["started", "backed-out"]).await
 }

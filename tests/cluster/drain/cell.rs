@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 /// Pods that one budget holds.
-const KEPT: usize = 20;
+const BUDGETED_PODS: usize = 20;
 /// Lanes with a budget of their own each.
-const TEN: usize = 10;
+const GROUPS: usize = 10;
 
 /// Which budgets hold the pods. Each allows one disruption at a time.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -19,7 +19,7 @@ pub enum Budgets {
 
 /// Pods of one ReplicaSet.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Lane {
+pub struct PodGroup {
     pub name: String,
     pub replicas: usize,
     /// A budget with its name allows one disruption at a time.
@@ -39,7 +39,7 @@ pub struct Cell {
 
 impl Cell {
     /// The cell that every commit measures.
-    pub const fn of_every_commit() -> Self {
+    pub const fn per_commit() -> Self {
         Self { pods: 110, seconds: "2", budgets: Budgets::None, rounds: 1 }
     }
 
@@ -70,20 +70,23 @@ impl Cell {
     }
 
     /// Its ReplicaSets.
-    pub fn lanes(&self) -> Vec<Lane> {
-        let lane = |name: String, replicas, budget| Lane { name, replicas, budget };
+    pub fn groups(&self) -> Vec<PodGroup> {
+        let group = |name: String, replicas, budget| PodGroup { name, replicas, budget };
         match self.budgets {
-            Budgets::None => vec![lane("free".to_string(), self.pods, false)],
+            Budgets::None => vec![group("free".to_string(), self.pods, false)],
             Budgets::One => {
-                vec![lane("free".to_string(), self.pods - KEPT, false), lane("kept".to_string(), KEPT, true)]
+                vec![
+                    group("free".to_string(), self.pods - BUDGETED_PODS, false),
+                    group("kept".to_string(), BUDGETED_PODS, true),
+                ]
             }
-            Budgets::Ten => (0..TEN).map(|i| lane(format!("kept-{i}"), self.pods / TEN, true)).collect(),
+            Budgets::Ten => (0..GROUPS).map(|i| group(format!("kept-{i}"), self.pods / GROUPS, true)).collect(),
         }
     }
 
     /// How many of each lane may go at a time.
-    pub fn at_once(&self) -> BTreeMap<String, Option<usize>> {
-        self.lanes().into_iter().map(|lane| (lane.name, lane.budget.then_some(1))).collect()
+    pub fn max_disruptions(&self) -> BTreeMap<String, Option<usize>> {
+        self.groups().into_iter().map(|group| (group.name, group.budget.then_some(1))).collect()
     }
 
     /// What a drain of this cell is to reach.
@@ -113,14 +116,14 @@ impl Targets {
     /// What was not reached, in words.
     pub fn missed(&self, faster: f64, limit: f64, requests: f64) -> Vec<String> {
         let mut missed = vec![];
-        if let Some(wanted) = self.faster.filter(|wanted| faster < *wanted) {
-            missed.push(format!("{faster:.1} times faster than kubectl, wanted at least {wanted:.1}"));
+        if let Some(expected) = self.faster.filter(|expected| faster < *expected) {
+            missed.push(format!("{faster:.1} times faster than kubectl, wanted at least {expected:.1}"));
         }
-        if let Some(wanted) = self.limit.filter(|wanted| limit > *wanted) {
-            missed.push(format!("{limit:.2} times the limit, wanted at most {wanted:.1}"));
+        if let Some(expected) = self.limit.filter(|expected| limit > *expected) {
+            missed.push(format!("{limit:.2} times the limit, wanted at most {expected:.1}"));
         }
-        if let Some(wanted) = self.requests.filter(|wanted| requests > *wanted) {
-            missed.push(format!("{requests:.0} requests, wanted at most {wanted:.0}"));
+        if let Some(expected) = self.requests.filter(|expected| requests > *expected) {
+            missed.push(format!("{requests:.0} requests, wanted at most {expected:.0}"));
         }
         missed
     }

@@ -14,9 +14,9 @@ const ENDED: &str = "programs that have ended";
 
 /// Seconds of processor time, by program.
 #[derive(Clone, Debug, Default)]
-pub struct Spent(BTreeMap<String, f64>);
+pub struct CpuUsage(BTreeMap<String, f64>);
 
-impl Spent {
+impl CpuUsage {
     /// What this process and those that it started have used so far.
     pub fn now() -> Result<Self> {
         let own = std::process::id();

@@ -8,7 +8,7 @@ use thiserror::Error;
 #[derive(Clone, Debug, Default, PartialEq)]
 pub struct Pod {
     /// The ReplicaSet that it belongs to; a budget has its name.
-    pub lane: String,
+    pub group: String,
     /// On the node that is drained, or a replacement on another one.
     pub on_target: bool,
     /// When it was first seen.
@@ -25,7 +25,7 @@ pub struct Pod {
 #[derive(Clone, Debug, PartialEq)]
 pub struct Allowed {
     /// Its name, which is its lane's.
-    pub lane: String,
+    pub group: String,
     /// When it was seen, in seconds.
     pub at: f64,
     /// So many.
@@ -34,7 +34,7 @@ pub struct Allowed {
 
 /// All that a watch saw of one drain.
 #[derive(Clone, Debug, Default, PartialEq)]
-pub struct Seen {
+pub struct Timeline {
     pub pods: Vec<Pod>,
     pub allowed: Vec<Allowed>,
 }
@@ -52,7 +52,7 @@ pub struct Limit {
 
 /// What is needed for a limit and was not seen.
 #[derive(Debug, Error, PartialEq, Eq)]
-pub enum Unseen {
+pub enum MissingEvent {
     #[error("no pod of {0} was seen to end on the drained node")]
     Ending(String),
     #[error("no replacement of {0} was seen to become Ready")]
@@ -62,16 +62,16 @@ pub enum Unseen {
 }
 
 /// The limit of a drain. `at_once` has each lane, with the disruptions that its budget allows at a time.
-pub fn limit(seen: &Seen, at_once: &BTreeMap<String, Option<usize>>) -> Result<Limit, Unseen> {
+pub fn limit(timeline: &Timeline, max_disruptions: &BTreeMap<String, Option<usize>>) -> Result<Limit, MissingEvent> {
     let mut limit = Limit { steps: 0.0, overlapped: 0.0 };
-    for (lane, allowed) in at_once {
-        let times = own_times(seen, lane);
-        let slowest = times.iter().copied().reduce(f64::max).ok_or_else(|| Unseen::Ending(lane.clone()))?;
+    for (group, allowed) in max_disruptions {
+        let times = termination_times(timeline, group);
+        let slowest = times.iter().copied().reduce(f64::max).ok_or_else(|| MissingEvent::Ending(group.clone()))?;
         let waves = allowed.map_or(1, |allowed| times.len().div_ceil(allowed.max(1)));
         let (steps, overlapped) = if waves > 1 {
             let own = median(times).unwrap_or(slowest);
-            let replaced = replacement_time(seen, lane).ok_or_else(|| Unseen::Replacement(lane.clone()))?;
-            let lag = lag(seen, lane).ok_or_else(|| Unseen::Lag(lane.clone()))?;
+            let replaced = replacement_time(timeline, group).ok_or_else(|| MissingEvent::Replacement(group.clone()))?;
+            let lag = lag(timeline, group).ok_or_else(|| MissingEvent::Lag(group.clone()))?;
             let waves = f64::from(u32::try_from(waves).unwrap_or(u32::MAX));
             (waves * (own + replaced + lag), (waves - 1.0) * (replaced + lag) + own)
         } else {
@@ -83,28 +83,28 @@ pub fn limit(seen: &Seen, at_once: &BTreeMap<String, Option<usize>>) -> Result<L
 }
 
 /// How long each pod on the drained node took from its deletion timestamp until it was gone.
-pub fn own_times(seen: &Seen, lane: &str) -> Vec<f64> {
-    let drained = seen.pods.iter().filter(|pod| pod.lane == lane && pod.on_target);
+pub fn termination_times(timeline: &Timeline, group: &str) -> Vec<f64> {
+    let drained = timeline.pods.iter().filter(|pod| pod.group == group && pod.on_target);
     drained.filter_map(|pod| Some(pod.gone? - pod.ending?)).collect()
 }
 
 /// The median time from a pod's end until its replacement was Ready. A ReplicaSet makes one pod for each that goes, so
 /// the first to end is replaced by the first that is made.
-pub fn replacement_time(seen: &Seen, lane: &str) -> Option<f64> {
+pub fn replacement_time(timeline: &Timeline, group: &str) -> Option<f64> {
     let mut endings: Vec<f64> =
-        seen.pods.iter().filter(|pod| pod.lane == lane && pod.on_target).filter_map(|pod| pod.ending).collect();
+        timeline.pods.iter().filter(|pod| pod.group == group && pod.on_target).filter_map(|pod| pod.ending).collect();
     endings.sort_by(f64::total_cmp);
-    let mut replacements: Vec<&Pod> = seen.pods.iter().filter(|pod| pod.lane == lane && !pod.on_target).collect();
+    let mut replacements: Vec<&Pod> = timeline.pods.iter().filter(|pod| pod.group == group && !pod.on_target).collect();
     replacements.sort_by(|a, b| a.created.total_cmp(&b.created));
     let times = endings.iter().zip(replacements).filter_map(|(ending, pod)| Some(pod.ready? - ending));
     median(times.collect())
 }
 
 /// The median time from a replacement's Ready until the budget allowed a disruption again.
-pub fn lag(seen: &Seen, lane: &str) -> Option<f64> {
-    let ready = seen.pods.iter().filter(|pod| pod.lane == lane && !pod.on_target).filter_map(|pod| pod.ready);
+pub fn lag(timeline: &Timeline, group: &str) -> Option<f64> {
+    let ready = timeline.pods.iter().filter(|pod| pod.group == group && !pod.on_target).filter_map(|pod| pod.ready);
     let allowed_after = |ready: f64| {
-        let later = seen.allowed.iter().filter(|one| one.lane == lane && one.disruptions > 0 && one.at >= ready);
+        let later = timeline.allowed.iter().filter(|one| one.group == group && one.disruptions > 0 && one.at >= ready);
         later.map(|one| one.at).reduce(f64::min)
     };
     median(ready.filter_map(|ready| Some(allowed_after(ready)? - ready)).collect())

@@ -15,9 +15,9 @@ use crate::harness::Cluster;
 pub async fn cell(cluster: Arc<Cluster>, cell: Cell) -> Result<()> {
     let maint = service(&cluster).await?;
     let workload = Workload::create(&cluster, cell).await?;
-    let (mut theirs, mut ours) = (Vec::new(), Vec::new());
+    let (mut kubectl_drains, mut maint_drains) = (Vec::new(), Vec::new());
     for _ in 0..cell.rounds {
-        for (side, all) in [(Side::Kubectl, &mut theirs), (Side::Maint, &mut ours)] {
+        for (side, all) in [(Side::Kubectl, &mut kubectl_drains), (Side::Maint, &mut maint_drains)] {
             let drained = drain(&cluster, &maint, &workload, side)
                 .await
                 .with_context(|| format!("{} by {side:?}", cell.name()))?;
@@ -25,45 +25,45 @@ pub async fn cell(cluster: Arc<Cluster>, cell: Cell) -> Result<()> {
             all.push(drained);
         }
     }
-    figures(cell, &theirs, &ours)
+    figures(cell, &kubectl_drains, &maint_drains)
 }
 
-fn figures(cell: Cell, theirs: &[Drained], ours: &[Drained]) -> Result<()> {
-    let middle = |all: &[Drained], value: fn(&Drained) -> f64| middle_of(all.iter().map(value).collect());
-    let (kubectl, maint) = (middle(theirs, Drained::drain)?, middle(ours, Drained::drain)?);
+fn figures(cell: Cell, kubectl_drains: &[Drained], maint_drains: &[Drained]) -> Result<()> {
+    let median_by = |all: &[Drained], value: fn(&Drained) -> f64| median_of(all.iter().map(value).collect());
+    let (kubectl, maint) = (median_by(kubectl_drains, Drained::drain)?, median_by(maint_drains, Drained::drain)?);
     // Each drain against the limit of its own watch times.
     let (mut limits, mut steps, mut overlapped) = (Vec::new(), Vec::new(), Vec::new());
-    for drained in ours {
-        let limit = limit(&drained.seen, &cell.at_once())?;
+    for drained in maint_drains {
+        let limit = limit(&drained.timeline, &cell.max_disruptions())?;
         limits.push(limit.steps);
         steps.push(drained.drain() / limit.steps);
         overlapped.push(drained.drain() / limit.overlapped);
     }
-    let (steps, overlapped) = (middle_of(steps)?, middle_of(overlapped)?);
+    let (steps, overlapped) = (median_of(steps)?, median_of(overlapped)?);
     let name = format!("drain.{}", cell.name());
     let figure = |what: &str, value: f64, unit: &str| println!("figure {name}.{what} {value:.2} {unit}");
     figure("kubectl", kubectl, "s");
     figure("maint", maint, "s");
-    figure("limit", middle_of(limits)?, "s");
+    figure("limit", median_of(limits)?, "s");
     figure("ratio_kubectl", kubectl / maint, "times faster");
     figure("ratio_limit", steps, "times the limit");
     figure("ratio_overlapped_limit", overlapped, "times the limit");
-    figure("whole_kubectl", middle(theirs, |one| one.free - one.started)?, "s");
-    figure("whole_maint", middle(ours, |one| one.free - one.started)?, "s");
-    figure("run_maint", middle(ours, |one| one.ended - one.started)?, "s");
-    for (what, all) in [("requests_kubectl", theirs), ("requests", ours)] {
-        println!("figure {name}.{what} {:.0} requests", middle(all, Drained::requests_while_draining)?);
+    figure("whole_kubectl", median_by(kubectl_drains, |one| one.free - one.started)?, "s");
+    figure("whole_maint", median_by(maint_drains, |one| one.free - one.started)?, "s");
+    figure("run_maint", median_by(maint_drains, |one| one.ended - one.started)?, "s");
+    for (what, all) in [("requests_kubectl", kubectl_drains), ("requests", maint_drains)] {
+        println!("figure {name}.{what} {:.0} requests", median_by(all, Drained::requests_while_draining)?);
     }
-    for (what, all) in [("requests_whole_kubectl", theirs), ("requests_whole", ours)] {
-        println!("figure {name}.{what} {:.0} requests", middle(all, Drained::requests)?);
+    for (what, all) in [("requests_whole_kubectl", kubectl_drains), ("requests_whole", maint_drains)] {
+        println!("figure {name}.{what} {:.0} requests", median_by(all, Drained::requests)?);
     }
-    let sent = middle(ours, Drained::requests_while_draining)?;
+    let sent = median_by(maint_drains, Drained::requests_while_draining)?;
     for missed in cell.targets().missed(kubectl / maint, steps, sent) {
         println!("target of {name} not reached: {missed}");
     }
     Ok(())
 }
 
-fn middle_of(values: Vec<f64>) -> Result<f64> {
+fn median_of(values: Vec<f64>) -> Result<f64> {
     median(values).context("no drain was measured")
 }

@@ -7,7 +7,7 @@ use anyhow::{Context, Result, ensure};
 
 use super::cell::{Budgets, Cell};
 use super::cpu;
-use super::crowd::Crowd;
+use super::filler::Filler;
 use super::limit::median;
 use super::profile::profile;
 use super::sides::{Side, drain, service};
@@ -26,7 +26,7 @@ const GROWTH_LIMIT: f64 = 8.0;
 /// 250 pods go from a node of a cluster of 10,000 pods.
 pub async fn large_cluster(cluster: Arc<Cluster>) -> Result<()> {
     let cell = Cell { pods: 250, seconds: "2", budgets: Budgets::None, rounds: 1 };
-    let _crowd = Crowd::create(&cluster, 10_000 - cell.pods).await?;
+    let _filler = Filler::create(&cluster, 10_000 - cell.pods).await?;
     let maint = service(&cluster).await?;
     let workload = Workload::create(&cluster, cell).await?;
     // A first run, so that what is read once at the start is not counted.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::Write as _;
 
 use super::cell::Cell;
-use super::limit::{lag, median, own_times, replacement_time};
+use super::limit::{lag, median, replacement_time, termination_times};
 use super::sides::{Drained, Side};
 use super::watch;
 use crate::harness::audit::Entry;
@@ -35,24 +35,25 @@ pub fn profile(cell: Cell, side: Side, drained: &Drained) -> String {
         drained.drain(),
         drained.free - drained.gone,
     );
-    for lane in cell.lanes().iter().take(2) {
-        let own = own_times(&drained.seen, &lane.name);
+    for group in cell.groups().iter().take(2) {
+        let own = termination_times(&drained.timeline, &group.name);
         let slowest = own.iter().copied().reduce(f64::max).unwrap_or(0.0);
-        let times = [median(own), replacement_time(&drained.seen, &lane.name), lag(&drained.seen, &lane.name)];
+        let times =
+            [median(own), replacement_time(&drained.timeline, &group.name), lag(&drained.timeline, &group.name)];
         let [own, replaced, lag] = times.map(|time| time.unwrap_or(f64::NAN));
         write!(
             text,
             "\n  {}: own time {own:.2} s (slowest {slowest:.2}), replacement Ready after {replaced:.2} s",
-            lane.name
+            group.name
         )
         .ok();
-        if lane.budget {
+        if group.budget {
             write!(text, ", budget allows again {lag:.2} s later").ok();
         }
     }
-    let whole = drained.ended - drained.started;
-    write!(text, "\n  processor time of the {whole:.2} s that it took in all: {}", drained.spent.text()).ok();
-    let draining = kinds(drained.log.0.iter().filter(|entry| drained.drains_at(entry)));
+    let total = drained.ended - drained.started;
+    write!(text, "\n  processor time of the {total:.2} s that it took in all: {}", drained.cpu.text()).ok();
+    let draining = kinds(drained.log.0.iter().filter(|entry| drained.is_during_drain(entry)));
     write!(text, "\n  requests while it drained: {draining}").ok();
     write!(text, "\n  requests until the node was free: {}", kinds(&drained.log.0)).ok();
     text

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use anyhow::{Context, Result, ensure};
 
-use super::cpu::Spent;
-use super::limit::Seen;
+use super::cpu::CpuUsage;
+use super::limit::Timeline;
 use super::watch::{self, Observer};
 use super::workload::Workload;
 use crate::harness::Cluster;
@@ -18,7 +18,7 @@ use crate::harness::wait::Limit;
 /// kubectl needs 100 s for 250 pods that need 30 s each, and more under budgets.
 const DRAIN: Limit = Limit::seconds("drain", 1500);
 /// The side is done: whatever it evicted has gone, but for what the watch still has in hand.
-const SEEN: Limit = Limit::seconds("seen-by-the-watch", 10);
+const WATCH_CATCH_UP: Limit = Limit::seconds("seen-by-the-watch", 10);
 /// Deadlines of maint's run: the drain may take as long as kubectl's, and what follows is kept short.
 const RUN: [(&str, u64); 2] = [("drain_timeout_seconds", 1500), ("settle_for_seconds", 1)];
 /// Seconds that the bench's watch may be behind that of whoever drains.
@@ -45,9 +45,9 @@ pub struct Drained {
     pub free: f64,
     /// The program has ended; with maint the node has been proven and is schedulable by then.
     pub ended: f64,
-    pub seen: Seen,
+    pub timeline: Timeline,
     /// Processor time of everybody from the start of the program until it had ended and the last pod was seen to be gone.
-    pub spent: Spent,
+    pub cpu: CpuUsage,
     /// What the side asked of the API servers from its start until the node was free.
     pub log: Log,
 }
@@ -69,7 +69,7 @@ impl Drained {
     }
 
     /// Whether a request was sent between the first eviction and the last pod gone.
-    pub fn drains_at(&self, entry: &Entry) -> bool {
+    pub fn is_during_drain(&self, entry: &Entry) -> bool {
         is_within(entry, self.first, self.gone)
     }
 
@@ -100,14 +100,14 @@ pub async fn service(cluster: &Arc<Cluster>) -> Result<Maint> {
 pub async fn drain(cluster: &Cluster, maint: &Maint, workload: &Workload, side: Side) -> Result<Drained> {
     workload.place().await?;
     let observer = Observer::start(&cluster.client(3).await?, workload).await?;
-    let (mark, before, started) = (cluster.audit_mark(), Spent::now()?, watch::now());
+    let (mark, before, started) = (cluster.audit_mark(), CpuUsage::now()?, watch::now());
     let free = match side {
         Side::Kubectl => by_kubectl(cluster, workload).await?,
         Side::Maint => by_maint(cluster, maint, workload).await?,
     };
     let ended = watch::now();
-    observer.wait_drained(SEEN).await?;
-    let spent = Spent::now()?.since(&before);
+    observer.wait_drained(WATCH_CATCH_UP).await?;
+    let spent = CpuUsage::now()?.since(&before);
     observer.wait_replaced(workload.cell.pods).await?;
     if side == Side::Kubectl {
         workload.uncordon().await?;
@@ -116,11 +116,19 @@ pub async fn drain(cluster: &Cluster, maint: &Maint, workload: &Workload, side: 
     let until_free = |entry: &Entry| watch::at(&entry.time).is_ok_and(|at| at <= free);
     let log = cluster.audit_since(&mark)?.0;
     let log = Log(log.into_iter().filter(|entry| counts(entry) && theirs(entry) && until_free(entry)).collect());
-    let seen = observer.seen();
+    let timeline = observer.timeline();
     let first = log.evictions().first().map(|entry| watch::at(&entry.time)).context("no eviction was sent")??;
-    let gone = seen.pods.iter().filter(|pod| pod.on_target).filter_map(|pod| pod.gone).reduce(f64::max);
-    let drained =
-        Drained { started, first, gone: gone.context("no pod was on the node")?, free, ended, seen, spent, log };
+    let gone = timeline.pods.iter().filter(|pod| pod.on_target).filter_map(|pod| pod.gone).reduce(f64::max);
+    let drained = Drained {
+        started,
+        first,
+        gone: gone.context("no pod was on the node")?,
+        free,
+        ended,
+        timeline,
+        cpu: spent,
+        log,
+    };
     check(workload, &drained)?;
     Ok(drained)
 }
@@ -154,9 +162,9 @@ async fn by_kubectl(cluster: &Cluster, workload: &Workload) -> Result<f64> {
 async fn by_maint(cluster: &Cluster, maint: &Maint, workload: &Workload) -> Result<f64> {
     let stamp = cluster.folder().join("node-is-free");
     let script = format!("date +%s.%N > {}", stamp.display());
-    let words =
+    let args =
         ["run", &workload.node, "--scope", SCOPE, "--yes", "--as", "the bench", "--", "sh", "-c", script.as_str()];
-    run(cluster, maint.command(1, &words)?).await?;
+    run(cluster, maint.command(1, &args)?).await?;
     let text = fs::read_to_string(&stamp).with_context(|| format!("cannot read {}", stamp.display()))?;
     fs::remove_file(&stamp)?;
     text.trim().parse().with_context(|| format!("no time: {text}"))

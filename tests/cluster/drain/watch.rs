@@ -7,9 +7,9 @@ use anyhow::{Context, Result, bail};
 use serde_json::Value;
 use tokio::task::JoinSet;
 
-use super::limit::{Allowed, Pod, Seen};
-use super::workload::{LANE, Workload};
-use crate::harness::client::{Client, Lines};
+use super::limit::{Allowed, Pod, Timeline};
+use super::workload::{GROUP_LABEL, Workload};
+use crate::harness::client::{Client, WatchEvents};
 use crate::harness::objects;
 use crate::harness::wait::{self, Limit};
 
@@ -77,7 +77,7 @@ impl Observer {
         wait::until(wait::CONTROLLERS, format!("{pods} Ready replacements"), || async {
             let state = lock(&self.state);
             let mut last: BTreeMap<&str, i64> = BTreeMap::new();
-            last.extend(state.allowed.iter().map(|one| (one.lane.as_str(), one.disruptions)));
+            last.extend(state.allowed.iter().map(|one| (one.group.as_str(), one.disruptions)));
             let ready = state.pods.values().filter(|pod| !pod.on_target && pod.ready.is_some()).count();
             Ok((ready >= pods && last.values().all(|allowed| *allowed > 0)).then_some(()))
         })
@@ -85,13 +85,13 @@ impl Observer {
     }
 
     /// All that was seen so far.
-    pub fn seen(&self) -> Seen {
+    pub fn timeline(&self) -> Timeline {
         let state = lock(&self.state);
-        Seen { pods: state.pods.values().cloned().collect(), allowed: state.allowed.clone() }
+        Timeline { pods: state.pods.values().cloned().collect(), allowed: state.allowed.clone() }
     }
 }
 
-async fn open(client: &Client, path: &str) -> Result<(Vec<Value>, Lines)> {
+async fn open(client: &Client, path: &str) -> Result<(Vec<Value>, WatchEvents)> {
     let mut list = client.get(path).await?;
     let version = list["metadata"]["resourceVersion"].as_str().context("a list without version")?.to_string();
     let items = serde_json::from_value(list["items"].take()).unwrap_or_default();
@@ -99,7 +99,7 @@ async fn open(client: &Client, path: &str) -> Result<(Vec<Value>, Lines)> {
     Ok((items, events))
 }
 
-async fn follow(mut events: Lines, state: Arc<Mutex<State>>, note: impl Fn(&mut State, &Value, bool)) {
+async fn follow(mut events: WatchEvents, state: Arc<Mutex<State>>, note: impl Fn(&mut State, &Value, bool)) {
     let why = loop {
         match events.next().await {
             Ok(Some(event)) => match event["type"].as_str() {
@@ -116,10 +116,10 @@ async fn follow(mut events: Lines, state: Arc<Mutex<State>>, note: impl Fn(&mut 
 
 fn note_pod(state: &mut State, object: &Value, node: &str, deleted: bool) {
     let metadata = &object["metadata"];
-    let (Some(uid), Some(lane)) = (metadata["uid"].as_str(), metadata["labels"][LANE].as_str()) else { return };
+    let (Some(uid), Some(group)) = (metadata["uid"].as_str(), metadata["labels"][GROUP_LABEL].as_str()) else { return };
     let now = now();
     let pod = state.pods.entry(uid.to_string()).or_insert_with(|| Pod {
-        lane: lane.to_string(),
+        group: group.to_string(),
         created: now,
         ..Pod::default()
     });
@@ -136,12 +136,12 @@ fn note_pod(state: &mut State, object: &Value, node: &str, deleted: bool) {
 }
 
 fn note_budget(state: &mut State, object: &Value) {
-    let (Some(lane), Some(disruptions)) =
+    let (Some(group), Some(disruptions)) =
         (object["metadata"]["name"].as_str(), object["status"]["disruptionsAllowed"].as_i64())
     else {
         return;
     };
-    state.allowed.push(Allowed { lane: lane.to_string(), at: now(), disruptions });
+    state.allowed.push(Allowed { group: group.to_string(), at: now(), disruptions });
 }
 
 fn lock(state: &Mutex<State>) -> MutexGuard<'_, State> {

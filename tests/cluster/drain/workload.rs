@@ -3,7 +3,7 @@
 use anyhow::{Context, Result, ensure};
 use serde_json::{Value, json};
 
-use super::cell::{Cell, Lane};
+use super::cell::{Cell, PodGroup};
 use crate::harness::client::Client;
 use crate::harness::net::NODES;
 use crate::harness::wait::{self, Limit};
@@ -12,7 +12,7 @@ use crate::harness::{Cluster, node_name, objects};
 /// The controller-manager makes some 20 pods a second, its own client's limit.
 const PLACED: Limit = Limit::seconds("pods-placed", 180);
 /// The label that has the lane's name.
-pub const LANE: &str = "lane";
+pub const GROUP_LABEL: &str = "lane";
 /// Longer than any pod needs.
 const GRACE_SECONDS: u32 = 60;
 
@@ -35,8 +35,8 @@ impl Workload {
         let workload = Self { cell, node, client };
         workload.only_target_schedulable(true).await?;
         workload.create_agent().await?;
-        for lane in cell.lanes() {
-            workload.create_lane(&lane).await?;
+        for group in cell.groups() {
+            workload.create_group(&group).await?;
         }
         Ok(workload)
     }
@@ -46,7 +46,7 @@ impl Workload {
         self.only_target_schedulable(true).await?;
         if !self.all_on_target(&self.pods().await?) {
             let at_once = json!({ "gracePeriodSeconds": 0 });
-            self.client.delete(&format!("{}?labelSelector={LANE}", self.pods_path()), Some(&at_once)).await?;
+            self.client.delete(&format!("{}?labelSelector={GROUP_LABEL}", self.pods_path()), Some(&at_once)).await?;
         }
         wait::until(PLACED, format!("{} ready pods on {}", self.cell.pods, self.node), || async {
             let pods = self.pods().await?;
@@ -73,7 +73,7 @@ impl Workload {
 
     /// The pods of the lanes that there are.
     pub async fn pods(&self) -> Result<Vec<Value>> {
-        self.client.list(&format!("{}?labelSelector={LANE}", self.pods_path())).await
+        self.client.list(&format!("{}?labelSelector={GROUP_LABEL}", self.pods_path())).await
     }
 
     pub fn pods_path(&self) -> String {
@@ -127,19 +127,19 @@ impl Workload {
         self.client.create(&path, &agent).await.map(drop)
     }
 
-    async fn create_lane(&self, lane: &Lane) -> Result<()> {
-        let (namespace, labels) = (self.cell.namespace(), json!({ LANE: lane.name }));
+    async fn create_group(&self, group: &PodGroup) -> Result<()> {
+        let (namespace, labels) = (self.cell.namespace(), json!({ GROUP_LABEL: group.name }));
         let set = json!({
-            "apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": { "name": lane.name },
-            "spec": { "replicas": lane.replicas, "selector": { "matchLabels": labels }, "template": {
+            "apiVersion": "apps/v1", "kind": "ReplicaSet", "metadata": { "name": group.name },
+            "spec": { "replicas": group.replicas, "selector": { "matchLabels": labels }, "template": {
                 "metadata": { "labels": labels, "annotations": { "test/terminate": self.cell.seconds } },
                 "spec": { "terminationGracePeriodSeconds": GRACE_SECONDS,
                     "containers": [{ "name": "main", "image": "test" }] } } },
         });
         self.client.create(&format!("/apis/apps/v1/namespaces/{namespace}/replicasets"), &set).await?;
-        if lane.budget {
+        if group.budget {
             let budget = json!({
-                "apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": { "name": lane.name },
+                "apiVersion": "policy/v1", "kind": "PodDisruptionBudget", "metadata": { "name": group.name },
                 "spec": { "maxUnavailable": 1, "selector": { "matchLabels": labels } },
             });
             self.client.create(&self.budgets_path(), &budget).await?;

@@ -47,17 +47,17 @@ pub struct Admission {
 struct Shared {
     pod: String,
     verdict: Verdict,
-    asked: Mutex<Asked>,
+    counts: Mutex<RequestCounts>,
     released: watch::Sender<bool>,
 }
 
 /// How often it was asked.
 #[derive(Clone, Copy, Default)]
-struct Asked {
+struct RequestCounts {
     /// For the one pod.
     pod: usize,
     /// To try only, for any pod.
-    tries: usize,
+    dry_runs: usize,
 }
 
 impl Admission {
@@ -77,7 +77,7 @@ impl Admission {
         let shared = Arc::new(Shared {
             pod: pod.to_string(),
             verdict,
-            asked: Mutex::default(),
+            counts: Mutex::default(),
             released: watch::Sender::new(false),
         });
         let acceptor = TlsAcceptor::from(Arc::new(config));
@@ -95,22 +95,22 @@ impl Admission {
             }],
         });
         cluster.client(1).await?.create(WEBHOOKS, &registration).await?;
-        admission.wait_known(cluster, namespace, pod).await?;
+        admission.wait_registered(cluster, namespace, pod).await?;
         Ok(admission)
     }
 
     /// Each API server hears of the registration for itself: until it does, it asks nobody.
-    async fn wait_known(&self, cluster: &Cluster, namespace: &str, pod: &str) -> Result<()> {
+    async fn wait_registered(&self, cluster: &Cluster, namespace: &str, pod: &str) -> Result<()> {
         let path = format!("/api/v1/namespaces/{namespace}/pods/{pod}/eviction?dryRun=All");
         let body = json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": { "name": pod, "namespace": namespace } });
         for i in 1..=NODES {
             let client = cluster.client(i).await?;
             wait::until(wait::SHORT, format!("API server {i} to ask the webhook"), || async {
-                let before = self.shared.lock().tries;
-                let answer =
+                let before = self.shared.lock().dry_runs;
+                let reply =
                     client.call(Method::POST, &path, &[("content-type", "application/json")], Some(&body)).await?;
-                ensure!(answer.status.is_success(), "{} {}", answer.status, answer.message());
-                Ok((self.shared.lock().tries > before).then_some(()))
+                ensure!(reply.status.is_success(), "{} {}", reply.status, reply.message());
+                Ok((self.shared.lock().dry_runs > before).then_some(()))
             })
             .await?;
         }
@@ -118,7 +118,7 @@ impl Admission {
     }
 
     /// How often the eviction of the one pod was asked about.
-    pub fn asked(&self) -> usize {
+    pub fn request_count(&self) -> usize {
         self.shared.lock().pod
     }
 
@@ -144,28 +144,28 @@ async fn connection(stream: TcpStream, acceptor: TlsAcceptor, shared: Arc<Shared
     let Ok(stream) = acceptor.accept(stream).await else { return };
     let service = service_fn(|request| {
         let shared = shared.clone();
-        async move { Ok::<_, Infallible>(shared.answer(request).await) }
+        async move { Ok::<_, Infallible>(shared.respond(request).await) }
     });
     hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok();
 }
 
 impl Shared {
-    fn lock(&self) -> MutexGuard<'_, Asked> {
-        self.asked.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, RequestCounts> {
+        self.counts.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    async fn answer(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
+    async fn respond(&self, request: Request<Incoming>) -> Response<Full<Bytes>> {
         let body = request.into_body().collect().await.ok();
         let review: Option<Value> = body.and_then(|body| serde_json::from_slice(&body.to_bytes()).ok());
         let mut response = Response::new(Full::default());
         match review {
             Some(review) => {
-                let asked = &review["request"];
-                let mut said = self.judge(asked).await;
-                said["uid"] = asked["uid"].clone();
-                let answer =
-                    json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": said });
-                *response.body_mut() = Full::new(Bytes::from(answer.to_string()));
+                let admission_request = &review["request"];
+                let mut verdict = self.review(admission_request).await;
+                verdict["uid"] = admission_request["uid"].clone();
+                let reply =
+                    json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": verdict });
+                *response.body_mut() = Full::new(Bytes::from(reply.to_string()));
                 response.headers_mut().insert("content-type", http::HeaderValue::from_static("application/json"));
             }
             None => *response.status_mut() = StatusCode::BAD_REQUEST,
@@ -173,13 +173,13 @@ impl Shared {
         response
     }
 
-    async fn judge(&self, asked: &Value) -> Value {
+    async fn review(&self, admission_request: &Value) -> Value {
         let allowed = json!({ "allowed": true });
-        if asked["dryRun"] == true {
-            self.lock().tries += 1;
+        if admission_request["dryRun"] == true {
+            self.lock().dry_runs += 1;
             return allowed;
         }
-        if asked["object"]["metadata"]["name"] != self.pod.as_str() {
+        if admission_request["object"]["metadata"]["name"] != self.pod.as_str() {
             return allowed;
         }
         let times = {

@@ -83,12 +83,12 @@ impl Entry {
     }
 
     /// Whether it writes annotation `maint.dev/proven` of a node, and nothing else.
-    pub fn only_proves(&self) -> bool {
+    pub fn only_marks_verified(&self) -> bool {
         let sent = &self.request["metadata"];
-        let proof = json!({ "maint.dev/proven": sent["annotations"]["maint.dev/proven"] });
+        let annotation = json!({ "maint.dev/proven": sent["annotations"]["maint.dev/proven"] });
         self.resource == "nodes"
             && self.request
-                == json!({ "metadata": { "resourceVersion": sent["resourceVersion"], "annotations": proof } })
+                == json!({ "metadata": { "resourceVersion": sent["resourceVersion"], "annotations": annotation } })
     }
 
     /// The value of `spec.unschedulable` that this request set, for a merge patch, a JSON patch or a whole node.
@@ -153,10 +153,10 @@ impl Log {
         self.unschedulable(node, false)
     }
 
-    fn unschedulable(&self, node: &str, wanted: bool) -> Vec<&Entry> {
+    fn unschedulable(&self, node: &str, expected: bool) -> Vec<&Entry> {
         self.0
             .iter()
-            .filter(|entry| entry.succeeded() && entry.name == node && entry.sets_unschedulable() == Some(wanted))
+            .filter(|entry| entry.succeeded() && entry.name == node && entry.sets_unschedulable() == Some(expected))
             .collect()
     }
 

@@ -12,14 +12,14 @@ use serde_json::{Value, json};
 
 /// A whole answer of an API server.
 #[derive(Debug)]
-pub struct Answer {
+pub struct ApiResponse {
     pub status: StatusCode,
     pub version: Version,
     pub headers: HeaderMap,
     pub body: String,
 }
 
-impl Answer {
+impl ApiResponse {
     /// The `message` of a Status, or the raw text.
     pub fn message(&self) -> String {
         let status: Option<Value> = serde_json::from_str(&self.body).ok();
@@ -113,7 +113,7 @@ impl Client {
         self
     }
 
-    pub fn with_limit(mut self, limit: Duration) -> Self {
+    pub fn with_timeout(mut self, limit: Duration) -> Self {
         self.limit = limit;
         self
     }
@@ -130,7 +130,7 @@ impl Client {
         path: &str,
         headers: &[(&str, &str)],
         body: Option<&Value>,
-    ) -> Result<Answer> {
+    ) -> Result<ApiResponse> {
         let what = format!("{method} {path}");
         let request = self.request(method, path, headers, body)?;
         let exchange = async {
@@ -138,7 +138,7 @@ impl Client {
             let (parts, body) = response.into_parts();
             let bytes = body.collect().await?.to_bytes();
             let body = String::from_utf8_lossy(&bytes).into_owned();
-            Ok::<_, anyhow::Error>(Answer {
+            Ok::<_, anyhow::Error>(ApiResponse {
                 status: parts.status,
                 version: parts.version,
                 headers: parts.headers,
@@ -172,8 +172,8 @@ impl Client {
 
     /// `None` when it is not there.
     pub async fn find(&self, path: &str) -> Result<Option<Value>> {
-        let answer = self.call(Method::GET, path, &[], None).await?;
-        if answer.status == StatusCode::NOT_FOUND { Ok(None) } else { answer.success(path).map(Some) }
+        let response = self.call(Method::GET, path, &[], None).await?;
+        if response.status == StatusCode::NOT_FOUND { Ok(None) } else { response.success(path).map(Some) }
     }
 
     /// The items of a list.
@@ -182,7 +182,7 @@ impl Client {
         Ok(serde_json::from_value(list["items"].take()).unwrap_or_default())
     }
 
-    pub async fn post(&self, path: &str, body: &Value) -> Result<Answer> {
+    pub async fn post(&self, path: &str, body: &Value) -> Result<ApiResponse> {
         self.call(Method::POST, path, &[("content-type", "application/json")], Some(body)).await
     }
 
@@ -196,15 +196,15 @@ impl Client {
         if self.find(&format!("{path}/{name}")).await?.is_some() {
             return Ok(());
         }
-        let answer = self.post(path, body).await?;
-        if answer.status == StatusCode::CONFLICT { Ok(()) } else { answer.success(path).map(drop) }
+        let response = self.post(path, body).await?;
+        if response.status == StatusCode::CONFLICT { Ok(()) } else { response.success(path).map(drop) }
     }
 
     pub async fn patch(&self, kind: Patch, path: &str, body: &Value) -> Result<Value> {
         self.try_patch(kind, path, body).await?.success(path)
     }
 
-    pub async fn try_patch(&self, kind: Patch, path: &str, body: &Value) -> Result<Answer> {
+    pub async fn try_patch(&self, kind: Patch, path: &str, body: &Value) -> Result<ApiResponse> {
         self.call(Method::PATCH, path, &[("content-type", kind.content_type())], Some(body)).await
     }
 
@@ -219,24 +219,24 @@ impl Client {
     /// Deletes it if it is there.
     pub async fn delete(&self, path: &str, options: Option<&Value>) -> Result<()> {
         let headers: &[(&str, &str)] = if options.is_some() { &[("content-type", "application/json")] } else { &[] };
-        let answer = self.call(Method::DELETE, path, headers, options).await?;
-        if answer.status == StatusCode::NOT_FOUND { Ok(()) } else { answer.success(path).map(drop) }
+        let response = self.call(Method::DELETE, path, headers, options).await?;
+        if response.status == StatusCode::NOT_FOUND { Ok(()) } else { response.success(path).map(drop) }
     }
 
     /// Asks for an eviction; 201 is yes, 429 is a budget's no.
-    pub async fn evict(&self, namespace: &str, pod: &str) -> Result<Answer> {
+    pub async fn evict(&self, namespace: &str, pod: &str) -> Result<ApiResponse> {
         let body = json!({ "apiVersion": "policy/v1", "kind": "Eviction", "metadata": { "name": pod, "namespace": namespace } });
         self.post(&format!("/api/v1/namespaces/{namespace}/pods/{pod}/eviction"), &body).await
     }
 
     /// The kubelet's health through this API server, over whatever connection it keeps.
-    pub async fn plain_healthz(&self, node: &str) -> Result<Answer> {
+    pub async fn plain_healthz(&self, node: &str) -> Result<ApiResponse> {
         self.call(Method::GET, &format!("/api/v1/nodes/{node}/proxy/healthz"), &[], None).await
     }
 
     /// A path that no kubelet serves, asked so that the API server must dial anew. The kubelet's raw answer closes the
     /// connection without saying so beforehand, so it has one of its own: a pooled one would fail the next request.
-    pub async fn fresh_dial(&self, node: &str) -> Result<Answer> {
+    pub async fn fresh_dial(&self, node: &str) -> Result<ApiResponse> {
         let mut alone = self.clone();
         alone.kube = kube::Client::try_from(self.config.clone())?;
         let headers = [("connection", "Upgrade"), ("upgrade", "maint-probe")];
@@ -244,24 +244,24 @@ impl Client {
     }
 
     /// Opens a watch; its answer comes line by line.
-    pub async fn watch(&self, path: &str) -> Result<Lines> {
+    pub async fn watch(&self, path: &str) -> Result<WatchEvents> {
         let request = self.request(Method::GET, path, &[], None)?;
         let response =
             tokio::time::timeout(self.limit, self.kube.send(request)).await.context("no answer to a watch")??;
         if !response.status().is_success() {
             bail!("watch {path}: {}", response.status());
         }
-        Ok(Lines { body: response.into_body(), buffer: Vec::new() })
+        Ok(WatchEvents { body: response.into_body(), buffer: Vec::new() })
     }
 }
 
 /// The events of a watch.
-pub struct Lines {
+pub struct WatchEvents {
     body: Body,
     buffer: Vec<u8>,
 }
 
-impl Lines {
+impl WatchEvents {
     /// The next event, or `None` at the end of the watch.
     pub async fn next(&mut self) -> Result<Option<Value>> {
         loop {

@@ -60,7 +60,7 @@ impl Database {
     }
 
     /// The operator: once the primary's node is cordoned, and when it may, it makes the replica the primary.
-    pub fn operator(&self, may: oneshot::Receiver<()>) -> JoinHandle<Result<()>> {
+    pub fn operator(&self, proceed: oneshot::Receiver<()>) -> JoinHandle<Result<()>> {
         let (client, pods, clusters) = (self.client.clone(), self.pods(), self.clusters());
         let node = format!("/api/v1/nodes/{}", self.primary_node);
         tokio::spawn(async move {
@@ -68,7 +68,7 @@ impl Database {
                 Ok((client.get(&node).await?["spec"]["unschedulable"] == true).then_some(()))
             })
             .await?;
-            may.await.context("the operator was never let go on")?;
+            proceed.await.context("the operator was never let go on")?;
             for (name, role) in [("db-1", "replica"), ("db-2", "primary")] {
                 let labels = json!({ "metadata": { "labels": { ROLE: role } } });
                 client.merge(&format!("{pods}/{name}"), &labels).await?;
@@ -93,11 +93,11 @@ async fn remove_leftovers(client: &Client) -> Result<()> {
 
 /// The status of a cluster of two instances, so many of which are ready.
 fn status(primary: &str, ready: u8) -> Value {
-    let whole = ready == 2;
+    let is_healthy = ready == 2;
     json!({
         "instances": 2, "readyInstances": ready, "currentPrimary": primary, "targetPrimary": primary,
-        "phase": if whole { "Cluster in healthy state" } else { "Waiting for the instances to become active" },
-        "conditions": [{ "type": "Ready", "status": if whole { "True" } else { "False" }, "reason": "Played",
+        "phase": if is_healthy { "Cluster in healthy state" } else { "Waiting for the instances to become active" },
+        "conditions": [{ "type": "Ready", "status": if is_healthy { "True" } else { "False" }, "reason": "Played",
             "message": "", "lastTransitionTime": "2026-01-01T00:00:00Z" }],
     })
 }

@@ -47,12 +47,12 @@ struct Processes {
     etcd: Option<Process>,
     servers: [Option<Process>; NODES],
     controllers: [Option<Process>; 2],
-    homes: [Home; 2],
+    placements: [Placement; 2],
 }
 
 /// Where a controller was last started.
 #[derive(Clone, Default)]
-struct Home {
+struct Placement {
     server: usize,
     since: String,
 }
@@ -131,7 +131,7 @@ impl ControlPlane {
         }
     }
 
-    pub fn server_runs(&self, i: usize) -> bool {
+    pub fn is_server_running(&self, i: usize) -> bool {
         self.lock().servers[i - 1].as_mut().is_some_and(|process| process.exited().is_none())
     }
 
@@ -150,7 +150,7 @@ impl ControlPlane {
             for (index, name) in CONTROLLERS.iter().enumerate() {
                 let Some(why) = self.controller_lost(index) else { continue };
                 // Without a server that answers it would only be lost again.
-                let Some(server) = self.answering_server().await else { continue };
+                let Some(server) = self.ready_server().await else { continue };
                 if self.stopping.load(Ordering::Relaxed) {
                     return;
                 }
@@ -166,18 +166,18 @@ impl ControlPlane {
     fn controller_lost(&self, index: usize) -> Option<String> {
         let (ended, home) = {
             let mut processes = self.lock();
-            (processes.controllers[index].as_mut()?.exited(), processes.homes[index].server)
+            (processes.controllers[index].as_mut()?.exited(), processes.placements[index].server)
         };
         match ended {
             Some(status) => Some(format!("ended ({})", describe(status))),
-            None if !self.server_answers(home) => Some(format!("lost server {home}")),
+            None if !self.is_server_responsive(home) => Some(format!("lost server {home}")),
             None => None,
         }
     }
 
     /// Running and not frozen.
-    fn server_answers(&self, i: usize) -> bool {
-        self.server_runs(i) && !self.frozen[i - 1].load(Ordering::Relaxed)
+    fn is_server_responsive(&self, i: usize) -> bool {
+        self.is_server_running(i) && !self.frozen[i - 1].load(Ordering::Relaxed)
     }
 
     /// Both controllers lead: a lease that was renewed since its controller was started is held by that one.
@@ -185,13 +185,13 @@ impl ControlPlane {
         for (index, name) in CONTROLLERS.iter().enumerate() {
             let path = format!("/apis/coordination.k8s.io/v1/namespaces/kube-system/leases/{name}");
             wait::until(wait::CONTROL_PLANE, format!("{name} to lead"), || async {
-                let since = self.lock().homes[index].since.clone();
+                let since = self.lock().placements[index].since.clone();
                 let lease = client.find(&path).await?.unwrap_or(Value::Null);
                 // Both are written in microseconds, and so they sort as text.
                 Ok(lease["spec"]["renewTime"].as_str().is_some_and(|renewed| renewed > since.as_str()).then_some(()))
             })
             .await
-            .with_context(|| self.ends())?;
+            .with_context(|| self.describe_exits())?;
         }
         Ok(())
     }
@@ -205,7 +205,7 @@ impl ControlPlane {
                 Ok(client.call(http::Method::GET, "/readyz", &[], None).await?.status.is_success().then_some(()))
             })
             .await
-            .with_context(|| self.ends())?;
+            .with_context(|| self.describe_exits())?;
         }
         self.wait_leaders(&self.client(1).await?).await
     }
@@ -239,11 +239,12 @@ impl ControlPlane {
         Client::new(&self.pki.kubeconfig(&format!("harness-{i}")), "harness").await
     }
 
-    async fn answering_server(&self) -> Option<usize> {
-        for i in (1..=NODES).filter(|i| self.server_answers(*i)) {
+    async fn ready_server(&self) -> Option<usize> {
+        for i in (1..=NODES).filter(|i| self.is_server_responsive(*i)) {
             let Ok(client) = self.client(i).await else { continue };
-            let answer = client.with_limit(Duration::from_secs(2)).call(http::Method::GET, "/readyz", &[], None).await;
-            if answer.is_ok_and(|answer| answer.status.is_success()) {
+            let response =
+                client.with_timeout(Duration::from_secs(2)).call(http::Method::GET, "/readyz", &[], None).await;
+            if response.is_ok_and(|response| response.status.is_success()) {
                 return Some(i);
             }
         }
@@ -267,7 +268,7 @@ impl ControlPlane {
             return Ok(());
         }
         processes.controllers[index] = Some(process);
-        processes.homes[index] = Home { server, since };
+        processes.placements[index] = Placement { server, since };
         Ok(())
     }
 
@@ -278,7 +279,7 @@ impl ControlPlane {
     }
 
     /// Which processes have ended, for the error of a wait that failed.
-    fn ends(&self) -> String {
+    fn describe_exits(&self) -> String {
         let mut processes = self.lock();
         let Processes { etcd, servers, controllers, .. } = &mut *processes;
         let names = ["etcd", "apiserver-1", "apiserver-2", "apiserver-3", CONTROLLERS[0], CONTROLLERS[1]];

@@ -51,7 +51,7 @@ impl Voters {
         }
         loop {
             for (i, client) in (1..=NODES).zip(&clients) {
-                if kubelets[i - 1].is_up() && plane.server_runs(i) && self.state(i) != Voter::Silent {
+                if kubelets[i - 1].is_up() && plane.is_server_running(i) && self.state(i) != Voter::Silent {
                     // A server that is just starting is asked again in 3 s.
                     write(client, i, self.state(i)).await.ok();
                 }

@@ -18,13 +18,13 @@ use serde_json::Value;
 use tokio::sync::{mpsc, watch};
 use tokio::task::JoinSet;
 
-use super::client::{Answer, Client, Patch};
+use super::client::{ApiResponse, Client, Patch};
 use super::net::{NODES, Runtime, address};
 use super::node_name;
 use super::pki::Pki;
 
 /// Within the grace period two servers can be tried.
-const ANSWER: Duration = Duration::from_secs(4);
+const REQUEST_TIMEOUT: Duration = Duration::from_secs(4);
 /// How long the own API server is not asked first after it gave no answer.
 const AVOIDED: Duration = Duration::from_secs(15);
 
@@ -59,9 +59,9 @@ struct Shared {
     healthy: AtomicBool,
     next_pod: AtomicU32,
     /// Requests to our own HTTPS server.
-    asked: AtomicU64,
+    requests: AtomicU64,
     /// Pods (by uid) that already made the node reboot.
-    acted: Mutex<HashSet<String>>,
+    rebooted_by: Mutex<HashSet<String>>,
     reboots: mpsc::UnboundedSender<RebootRequest>,
     tls: Arc<rustls::ServerConfig>,
 }
@@ -80,7 +80,7 @@ impl Kubelet {
         let servers = runtime.run(async move {
             let mut servers = Vec::new();
             for file in files {
-                servers.push(Client::new(&file, "kubelet-double").await?.with_limit(ANSWER));
+                servers.push(Client::new(&file, "kubelet-double").await?.with_timeout(REQUEST_TIMEOUT));
             }
             Ok::<_, anyhow::Error>(servers)
         })??;
@@ -93,12 +93,12 @@ impl Kubelet {
             power: watch::channel(power).0,
             healthy: AtomicBool::new(true),
             next_pod: AtomicU32::new(0),
-            asked: AtomicU64::new(0),
-            acted: Mutex::default(),
+            requests: AtomicU64::new(0),
+            rebooted_by: Mutex::default(),
             reboots,
             tls,
         });
-        runtime.handle().spawn(live(shared.clone()));
+        runtime.handle().spawn(run_sessions(shared.clone()));
         Ok(Self { shared })
     }
 
@@ -135,20 +135,26 @@ impl Kubelet {
     }
 
     /// How many requests its HTTPS server has answered.
-    pub fn asked(&self) -> u64 {
-        self.shared.asked.load(Ordering::Relaxed)
+    pub fn request_count(&self) -> u64 {
+        self.shared.requests.load(Ordering::Relaxed)
     }
 }
 
 impl Shared {
     /// One request with the node's identity: at its own API server, and at the others when that does not answer.
-    async fn request(&self, method: Method, path: &str, content_type: &str, body: Option<&Value>) -> Result<Answer> {
+    async fn request(
+        &self,
+        method: Method,
+        path: &str,
+        content_type: &str,
+        body: Option<&Value>,
+    ) -> Result<ApiResponse> {
         let mut last = anyhow!("no API server is known");
         let first = self.first_server();
         for step in 0..self.servers.len() {
             let index = (first + step) % self.servers.len();
             match self.servers[index].call(method.clone(), path, &[("content-type", content_type)], body).await {
-                Ok(answer) => return Ok(answer),
+                Ok(response) => return Ok(response),
                 Err(error) => last = error,
             }
             if index == 0 {
@@ -164,7 +170,7 @@ impl Shared {
         usize::from(failed.is_some_and(|at| at.elapsed() < AVOIDED))
     }
 
-    async fn patch(&self, kind: Patch, path: &str, body: &Value) -> Result<Answer> {
+    async fn patch(&self, kind: Patch, path: &str, body: &Value) -> Result<ApiResponse> {
         let content_type = match kind {
             Patch::Merge => "application/merge-patch+json",
             Patch::Strategic => "application/strategic-merge-patch+json",
@@ -183,17 +189,17 @@ impl Shared {
         format!("10.42.{}.{}", self.index + 4 * (number as usize / 240 % 60), number % 240 + 10)
     }
 
-    fn has_acted(&self, uid: &str) -> bool {
-        self.acted.lock().unwrap_or_else(PoisonError::into_inner).contains(uid)
+    fn has_rebooted(&self, uid: &str) -> bool {
+        self.rebooted_by.lock().unwrap_or_else(PoisonError::into_inner).contains(uid)
     }
 
     /// Remembers that this pod made the node reboot; false when it already had.
-    fn acts(&self, uid: &str) -> bool {
-        self.acted.lock().unwrap_or_else(PoisonError::into_inner).insert(uid.to_string())
+    fn mark_rebooted(&self, uid: &str) -> bool {
+        self.rebooted_by.lock().unwrap_or_else(PoisonError::into_inner).insert(uid.to_string())
     }
 }
 
-async fn live(shared: Arc<Shared>) {
+async fn run_sessions(shared: Arc<Shared>) {
     let mut power = shared.power.subscribe();
     loop {
         let now = power.borrow_and_update().clone();

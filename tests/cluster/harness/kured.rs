@@ -32,13 +32,13 @@ pub const DAEMONSET: &str = "/apis/apps/v1/namespaces/kube-system/daemonsets/kur
 pub const LOCK: &str = "weave.works/kured-node-lock";
 
 /// From a reboot command to the end of the process and of the node.
-const DYING: Duration = Duration::from_secs(1);
+const SHUTDOWN_DELAY: Duration = Duration::from_secs(1);
 /// From the answer of the kubelet's port to the first process.
-const RETURN: Duration = Duration::from_secs(1);
+const START_DELAY: Duration = Duration::from_secs(1);
 /// From an exit to the next process.
-const RESTART: Duration = Duration::from_secs(5);
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 /// How often a process and its reboot file are looked at.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// Pods of the DaemonSet become ready.
 const PODS: Limit = Limit::seconds("kured-pods", 60);
@@ -56,10 +56,10 @@ struct Node {
     folder: PathBuf,
     flags: Vec<String>,
     process: Mutex<Option<Process>>,
-    lives: AtomicU64,
+    starts: AtomicU64,
     pid: AtomicU32,
     /// Nobody starts it anew.
-    alone: AtomicBool,
+    suspended: AtomicBool,
     down_seconds: u64,
 }
 
@@ -80,15 +80,15 @@ impl Kureds {
 
     /// The same where the DaemonSet is there already: the processes have its flags, and these behind them. Only account
     /// and rights are made.
-    pub async fn of_daemonset(cluster: &Arc<Cluster>, flags: &[&str], down_seconds: u64) -> Result<Self> {
+    pub async fn from_daemonset(cluster: &Arc<Cluster>, flags: &[&str], down_seconds: u64) -> Result<Self> {
         let client = cluster.any_client().await?;
         for (path, object) in access(Form::Manifest, NAMESPACE) {
             client.ensure(&path, &object).await?;
         }
         let object = client.get(DAEMONSET).await?;
         let container = &object["spec"]["template"]["spec"]["containers"][0];
-        let words = |key: &str| container[key].as_array().cloned().unwrap_or_default();
-        let mut all: Vec<String> = words("command").into_iter().skip(1).chain(words("args")).map(flag_of).collect();
+        let strings = |key: &str| container[key].as_array().cloned().unwrap_or_default();
+        let mut all: Vec<String> = strings("command").into_iter().skip(1).chain(strings("args")).map(flag_of).collect();
         all.extend(flags.iter().map(|flag| (*flag).to_string()));
         Self::processes(cluster, &all, down_seconds).await
     }
@@ -107,12 +107,12 @@ impl Kureds {
                 flags: flags.iter().map(|flag| flag.replace("{node}", &node_name(index))).collect(),
                 folder,
                 process: Mutex::default(),
-                lives: AtomicU64::new(0),
+                starts: AtomicU64::new(0),
                 pid: AtomicU32::new(0),
-                alone: AtomicBool::new(false),
+                suspended: AtomicBool::new(false),
                 down_seconds,
             };
-            node.forget();
+            node.clear_markers();
             node.write_reboot_command()?;
             nodes.push(Arc::new(node));
         }
@@ -152,7 +152,7 @@ impl Kureds {
     }
 
     /// Makes a node want a reboot, or not.
-    pub fn require(&self, name: &str, required: bool) -> Result<()> {
+    pub fn set_reboot_required(&self, name: &str, required: bool) -> Result<()> {
         let path = self.node(name)?.sentinel();
         let done = if required { fs::write(&path, "") } else { fs::remove_file(&path) };
         done.with_context(|| format!("cannot change {}", path.display()))
@@ -165,21 +165,21 @@ impl Kureds {
     }
 
     /// Lets it end well from now on, and do nothing.
-    pub fn lose_reboot(&self, name: &str) -> Result<()> {
+    pub fn ignore_reboot(&self, name: &str) -> Result<()> {
         fs::write(self.node(name)?.folder.join("reboot"), "#!/bin/sh\nexit 0\n")?;
         Ok(())
     }
 
     /// Lets it work again.
-    pub fn mend_reboot(&self, name: &str) -> Result<()> {
+    pub fn restore_reboot(&self, name: &str) -> Result<()> {
         self.node(name)?.write_reboot_command()
     }
 
     /// SIGKILL, and nobody starts the next process until the node is looked after again.
-    pub fn leave_alone(&self, name: &str, alone: bool) -> Result<()> {
+    pub fn set_suspended(&self, name: &str, suspended: bool) -> Result<()> {
         let node = self.node(name)?;
-        node.alone.store(alone, Ordering::Relaxed);
-        if alone {
+        node.suspended.store(suspended, Ordering::Relaxed);
+        if suspended {
             node.kill();
         }
         Ok(())
@@ -192,8 +192,8 @@ impl Kureds {
     }
 
     /// How many processes a node has had.
-    pub fn lives(&self, name: &str) -> Result<u64> {
-        Ok(self.node(name)?.lives.load(Ordering::Relaxed))
+    pub fn start_count(&self, name: &str) -> Result<u64> {
+        Ok(self.node(name)?.starts.load(Ordering::Relaxed))
     }
 
     /// The id of a node's process.
@@ -220,16 +220,16 @@ impl Drop for Kureds {
 }
 
 /// A flag of the manifest; only a kubelet puts the node's name in.
-fn flag_of(word: Value) -> String {
-    word.as_str().unwrap_or_default().replace("$(KURED_NODE_ID)", "{node}")
+fn flag_of(value: Value) -> String {
+    value.as_str().unwrap_or_default().replace("$(KURED_NODE_ID)", "{node}")
 }
 
 async fn token(client: &Client) -> Result<String> {
     let path = format!("/api/v1/namespaces/{NAMESPACE}/serviceaccounts/{NAME}/token");
     let request = json!({ "apiVersion": "authentication.k8s.io/v1", "kind": "TokenRequest",
         "spec": { "expirationSeconds": 86400 } });
-    let answer = client.create(&path, &request).await?;
-    answer["status"]["token"].as_str().map(str::to_string).context("no token in the answer")
+    let response = client.create(&path, &request).await?;
+    response["status"]["token"].as_str().map(str::to_string).context("no token in the answer")
 }
 
 /// The lock as it is; none when nobody holds it.
@@ -257,13 +257,13 @@ impl Node {
         self.folder.join("reboot-required")
     }
 
-    fn asked(&self) -> PathBuf {
+    fn reboot_marker(&self) -> PathBuf {
         self.folder.join("reboot-asked")
     }
 
     /// No sentinel and no wish of an earlier case.
-    fn forget(&mut self) {
-        for path in [self.sentinel(), self.asked()] {
+    fn clear_markers(&mut self) {
+        for path in [self.sentinel(), self.reboot_marker()] {
             fs::remove_file(path).ok();
         }
     }
@@ -271,7 +271,7 @@ impl Node {
     fn write_reboot_command(&self) -> Result<()> {
         use std::os::unix::fs::PermissionsExt as _;
         let path = self.folder.join("reboot");
-        fs::write(&path, format!("#!/bin/sh\n: > {}\n", self.asked().display()))?;
+        fs::write(&path, format!("#!/bin/sh\n: > {}\n", self.reboot_marker().display()))?;
         fs::set_permissions(&path, fs::Permissions::from_mode(0o755))?;
         Ok(())
     }
@@ -298,7 +298,7 @@ impl Node {
         };
         let process = Process::spawn(&spec, &self.cluster.run)?;
         self.pid.store(process.id(), Ordering::Relaxed);
-        self.lives.fetch_add(1, Ordering::Relaxed);
+        self.starts.fetch_add(1, Ordering::Relaxed);
         *self.lock() = Some(process);
         Ok(())
     }
@@ -323,22 +323,22 @@ impl Node {
 
     async fn supervise(&self) -> Result<()> {
         loop {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
             if !self.is_up() {
                 // Somebody else took the node down.
                 self.kill();
                 fs::remove_file(self.sentinel()).ok();
-                self.come_back().await?;
-            } else if self.asked().exists() {
-                tokio::time::sleep(DYING).await;
+                self.restart_after_boot().await?;
+            } else if self.reboot_marker().exists() {
+                tokio::time::sleep(SHUTDOWN_DELAY).await;
                 self.kill();
-                fs::remove_file(self.asked())?;
+                fs::remove_file(self.reboot_marker())?;
                 // The folder of the real one does not outlive a boot.
                 fs::remove_file(self.sentinel()).ok();
                 self.cluster.reboot(&node_name(self.index), self.down_seconds).await?;
-                self.come_back().await?;
-            } else if self.has_ended() && !self.alone.load(Ordering::Relaxed) {
-                tokio::time::sleep(RESTART).await;
+                self.restart_after_boot().await?;
+            } else if self.has_ended() && !self.suspended.load(Ordering::Relaxed) {
+                tokio::time::sleep(RESTART_DELAY).await;
                 if self.is_up() {
                     self.start()?;
                 }
@@ -347,11 +347,11 @@ impl Node {
     }
 
     /// Waits for the kubelet's port, then starts the next process.
-    async fn come_back(&self) -> Result<()> {
+    async fn restart_after_boot(&self) -> Result<()> {
         while TcpStream::connect((address(self.index), 10250)).await.is_err() {
-            tokio::time::sleep(LOOK).await;
+            tokio::time::sleep(POLL_INTERVAL).await;
         }
-        tokio::time::sleep(RETURN).await;
+        tokio::time::sleep(START_DELAY).await;
         self.start()
     }
 }

@@ -31,7 +31,7 @@ pub fn has(ip: IpAddr) -> bool {
 /// Builds kwok where it is missing, starts it, and waits until its nodes are Ready.
 pub async fn start(cluster: &Cluster) -> Result<Process> {
     let program = tokio::task::spawn_blocking(Binaries::kwok).await??;
-    cluster.network.answer_in_hub(RANGE)?;
+    cluster.network.route_to_hub(RANGE)?;
     let client = &cluster.client(1).await?;
     let create = |index| async move { client.create("/api/v1/nodes", &node(index)).await.map(drop) };
     let arguments = vec![
@@ -62,7 +62,7 @@ pub async fn start(cluster: &Cluster) -> Result<Process> {
 
 /// Deletes its nodes; their leases follow them.
 pub async fn remove(cluster: &Cluster) -> Result<()> {
-    let client = cluster.client(1).await?.with_limit(READY.length);
+    let client = cluster.client(1).await?.with_timeout(READY.duration);
     wait::until(READY, "kwok's nodes to go", || async { client.delete(ALL, None).await.map(Some) }).await
 }
 

@@ -67,11 +67,11 @@ pub enum Volume {
 /// The volumes' states and the settings, as they should be; written to the API on each change.
 #[derive(Clone, Default)]
 pub struct Longhorn {
-    wanted: Arc<Mutex<Wanted>>,
+    desired: Arc<Mutex<Desired>>,
 }
 
 #[derive(Default)]
-struct Wanted {
+struct Desired {
     volumes: BTreeMap<String, (Volume, String)>,
     settings: BTreeMap<String, String>,
 }
@@ -107,46 +107,46 @@ impl Longhorn {
 
     /// Everything healthy again, settings at their defaults.
     pub async fn reset(&self, client: &Client) -> Result<()> {
-        *self.lock() = Wanted::default();
+        *self.lock() = Desired::default();
         self.apply(client).await
     }
 
-    fn lock(&self) -> MutexGuard<'_, Wanted> {
-        self.wanted.lock().unwrap_or_else(PoisonError::into_inner)
+    fn lock(&self) -> MutexGuard<'_, Desired> {
+        self.desired.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn apply(&self, client: &Client) -> Result<()> {
-        let mut wanted: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
+        let mut desired: BTreeMap<&str, Vec<Value>> = BTreeMap::new();
         {
             let state = self.lock();
             for (name, attached) in VOLUMES {
                 let (volume, since) =
                     state.volumes.get(name).cloned().unwrap_or((Volume::Healthy, LONG_AGO.to_string()));
-                let made = Parts::new(name, attached, volume, &since);
-                wanted.entry("volumes").or_default().push(made.volume);
-                wanted.entry("engines").or_default().push(made.engine);
-                wanted
+                let parts = Parts::new(name, attached, volume, &since);
+                desired.entry("volumes").or_default().push(parts.volume);
+                desired.entry("engines").or_default().push(parts.engine);
+                desired
                     .entry("volumeattachments")
                     .or_default()
                     .push(attachment(name, if volume == Volume::Faulted { 0 } else { attached }));
-                wanted.entry("replicas").or_default().extend(made.replicas);
+                desired.entry("replicas").or_default().extend(parts.replicas);
             }
-            wanted.insert("settings", settings(&state.settings));
+            desired.insert("settings", settings(&state.settings));
         }
-        wanted.insert("nodes", (1..=NODES).map(node).collect());
+        desired.insert("nodes", (1..=NODES).map(node).collect());
         let detached: Vec<String> = {
             let state = self.lock();
             let faulted = state.volumes.iter().filter(|(_, (volume, _))| *volume == Volume::Faulted);
             faulted.map(|(name, _)| name.clone()).collect()
         };
-        wanted.insert("instancemanagers", (1..=NODES).map(|node| instance_manager(node, &detached)).collect());
+        desired.insert("instancemanagers", (1..=NODES).map(|node| instance_manager(node, &detached)).collect());
         for node in 1..=NODES {
             client
                 .ensure(&format!("/apis/policy/v1/namespaces/{NAMESPACE}/poddisruptionbudgets"), &budget(node))
                 .await?;
         }
         for (plural, kind) in KINDS {
-            sync(client, plural, kind, wanted.remove(plural).unwrap_or_default()).await?;
+            sync(client, plural, kind, desired.remove(plural).unwrap_or_default()).await?;
         }
         Ok(())
     }
@@ -171,13 +171,13 @@ pub async fn remove(client: &Client) -> Result<()> {
 }
 
 /// Makes the objects of one kind what they should be; those that are right already are not written.
-async fn sync(client: &Client, plural: &str, kind: &str, wanted: Vec<Value>) -> Result<()> {
+async fn sync(client: &Client, plural: &str, kind: &str, desired: Vec<Value>) -> Result<()> {
     let path = format!("{GROUP}/{plural}");
     let mut present: BTreeMap<String, Value> = BTreeMap::new();
     for object in client.list(&path).await? {
         present.insert(object["metadata"]["name"].as_str().unwrap_or("").to_string(), object);
     }
-    for mut object in wanted {
+    for mut object in desired {
         object["apiVersion"] = "longhorn.io/v1beta2".into();
         object["kind"] = kind.into();
         let name = object["metadata"]["name"].as_str().unwrap_or("").to_string();
@@ -205,8 +205,12 @@ async fn sync(client: &Client, plural: &str, kind: &str, wanted: Vec<Value>) -> 
 
 async fn put(client: &Client, path: &str, object: &mut Value, old: &Value) -> Result<Value> {
     object["metadata"]["resourceVersion"] = old["metadata"]["resourceVersion"].clone();
-    let answer = client.call(http::Method::PUT, path, &[("content-type", "application/json")], Some(object)).await?;
-    if answer.status.is_success() { answer.json() } else { bail!("PUT {path}: {} {}", answer.status, answer.message()) }
+    let response = client.call(http::Method::PUT, path, &[("content-type", "application/json")], Some(object)).await?;
+    if response.status.is_success() {
+        response.json()
+    } else {
+        bail!("PUT {path}: {} {}", response.status, response.message())
+    }
 }
 
 pub fn crd(plural: &str, kind: &str) -> Value {

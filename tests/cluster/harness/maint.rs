@@ -22,7 +22,7 @@ use super::{Cluster, maint_settings as settings, objects};
 /// maint's own namespace.
 pub const NAMESPACE: &str = "maint";
 /// The records.
-pub const RECORDS: &str = "/apis/maint.dev/v1alpha1/maintenances";
+pub const MAINTENANCES: &str = "/apis/maint.dev/v1alpha1/maintenances";
 /// The reports.
 pub const REPORTS: &str = "/apis/maint.dev/v1alpha1/maintenancereports";
 /// The leader's Lease.
@@ -34,7 +34,7 @@ pub const ADDRESSES: [SocketAddr; 2] =
     [SocketAddr::new(IpAddr::V4(HUB), 18_080), SocketAddr::new(IpAddr::V4(HUB), 18_081)];
 
 /// A verb that watches a run to its end.
-const VERB: Limit = Limit::seconds("verb", 150);
+const SUBCOMMAND: Limit = Limit::seconds("verb", 150);
 /// A Lease runs out, and its next holder is seen.
 const REPLICA: Limit = Limit::seconds("replica-leads", 45);
 
@@ -68,12 +68,12 @@ impl Maint {
 
     /// Only the settings: the cluster has what the manifests of `deploy/` have made, and both replicas are the service
     /// account of those, with its rights and the probe's account.
-    pub async fn of_manifests(cluster: &Arc<Cluster>) -> Result<Self> {
-        Self::of_manifests_with(cluster, "").await
+    pub async fn from_manifests(cluster: &Arc<Cluster>) -> Result<Self> {
+        Self::from_manifests_with(cluster, "").await
     }
 
     /// The same with further keys of the settings' top.
-    pub async fn of_manifests_with(cluster: &Arc<Cluster>, top: &str) -> Result<Self> {
+    pub async fn from_manifests_with(cluster: &Arc<Cluster>, top: &str) -> Result<Self> {
         let mut maint = Self::settings(cluster, &[], top, settings::MONITOR).await?;
         for name in REPLICAS {
             maint.kubeconfigs.insert(name.to_string(), cluster.kubeconfig_for(NAMESPACE, "maint").await?);
@@ -228,7 +228,7 @@ impl Maint {
     }
 
     /// Whether it has ended by itself.
-    pub fn ended(&mut self, name: &str) -> bool {
+    pub fn has_exited(&mut self, name: &str) -> bool {
         self.replicas.get_mut(name).is_none_or(|process| process.exited().is_some())
     }
 
@@ -272,39 +272,39 @@ impl Maint {
 /// The command line, as a person has it.
 impl Maint {
     /// A verb, with a kubeconfig that names API server `server`.
-    pub fn command(&self, server: usize, words: &[&str]) -> Result<Command> {
-        self.command_of(&self.cluster.kubeconfig_path(), server, words)
+    pub fn command(&self, server: usize, args: &[&str]) -> Result<Command> {
+        self.command_as(&self.cluster.kubeconfig_path(), server, args)
     }
 
     /// A verb of somebody whose kubeconfig this is.
-    pub fn command_of(&self, kubeconfig: &Path, server: usize, words: &[&str]) -> Result<Command> {
+    pub fn command_as(&self, kubeconfig: &Path, server: usize, args: &[&str]) -> Result<Command> {
         let mut command = Command::new(self.cluster.maint_binary());
         command.arg("--kubeconfig").arg(kubeconfig).arg("--context").arg(format!("server-{server}"));
-        command.arg("--config").arg(&self.config).args(words).stdin(Stdio::null());
+        command.arg("--config").arg(&self.config).args(args).stdin(Stdio::null());
         Ok(command)
     }
 
     /// Runs a verb to its end, which must come with this exit code; gives what it printed to stdout and stderr.
-    pub async fn verb(&self, server: usize, words: &[&str], code: i32) -> Result<String> {
-        self.verb_of(&self.cluster.kubeconfig_path(), server, words, code).await
+    pub async fn cli(&self, server: usize, args: &[&str], code: i32) -> Result<String> {
+        self.cli_as(&self.cluster.kubeconfig_path(), server, args, code).await
     }
 
     /// The same as somebody whose kubeconfig this is.
-    pub async fn verb_of(&self, kubeconfig: &Path, server: usize, words: &[&str], code: i32) -> Result<String> {
-        let output = self.cluster.run_in_hub(self.command_of(kubeconfig, server, words)?, VERB).await?;
+    pub async fn cli_as(&self, kubeconfig: &Path, server: usize, args: &[&str], code: i32) -> Result<String> {
+        let output = self.cluster.run_in_hub(self.command_as(kubeconfig, server, args)?, SUBCOMMAND).await?;
         let text = [output.stdout, output.stderr].map(|text| String::from_utf8_lossy(&text).into_owned()).join("");
         ensure!(
             output.status.code() == Some(code),
-            "maint {words:?} ended with {}, wanted {code}: {text}",
+            "maint {args:?} ended with {}, wanted {code}: {text}",
             output.status
         );
         Ok(text)
     }
 
     /// The name of the only record.
-    pub async fn only_record(&self) -> Result<String> {
+    pub async fn only_run(&self) -> Result<String> {
         wait::until(wait::SHORT, "a record", || async {
-            let records = self.cluster.any_client().await?.list(RECORDS).await?;
+            let records = self.cluster.any_client().await?.list(MAINTENANCES).await?;
             ensure!(records.len() == 1, "{} records", records.len());
             Ok(records[0]["metadata"]["name"].as_str().map(String::from))
         })
@@ -315,7 +315,7 @@ impl Maint {
 /// Records, and what people say in them.
 impl Maint {
     /// Creates a record; `spec` is put over a manual one.
-    pub async fn ask(&self, name: &str, node: &str, scope: &str, action: &str, spec: Value) -> Result<()> {
+    pub async fn create_run(&self, name: &str, node: &str, scope: &str, action: &str, spec: Value) -> Result<()> {
         let mut body = json!({
             "apiVersion": "maint.dev/v1alpha1", "kind": "Maintenance", "metadata": { "name": name },
             "spec": { "nodeName": node, "scope": scope, "action": action, "trigger": "manual",
@@ -324,41 +324,41 @@ impl Maint {
         for (key, value) in spec.as_object().into_iter().flatten() {
             body["spec"][key] = value.clone();
         }
-        self.cluster.any_client().await?.create(RECORDS, &body).await.map(drop)
+        self.cluster.any_client().await?.create(MAINTENANCES, &body).await.map(drop)
     }
 
     /// A record as it is now.
-    pub async fn record(&self, name: &str) -> Result<Value> {
-        self.cluster.any_client().await?.get(&format!("{RECORDS}/{name}")).await
+    pub async fn get_run(&self, name: &str) -> Result<Value> {
+        self.cluster.any_client().await?.get(&format!("{MAINTENANCES}/{name}")).await
     }
 
     /// Waits until a record is in a phase. One that ended otherwise ends the wait.
     pub async fn wait_phase(&self, name: &str, phase: &str, limit: Limit) -> Result<Value> {
-        let over =
+        let is_finished =
             |record: &Value| matches!(record["status"]["phase"].as_str(), Some("Succeeded" | "Failed" | "Cancelled"));
         let reached = |record: &Value| record["status"]["phase"] == phase;
-        let record = self.wait_record(name, phase, limit, |record| reached(record) || over(record)).await?;
-        ensure!(reached(&record), "wanted phase {phase}: {}", story(&record));
+        let record = self.wait_run(name, phase, limit, |record| reached(record) || is_finished(record)).await?;
+        ensure!(reached(&record), "wanted phase {phase}: {}", describe_run(&record));
         Ok(record)
     }
 
     /// Waits until something is true of a record; what it says at the limit is in the error.
-    pub async fn wait_record(
+    pub async fn wait_run(
         &self,
         name: &str,
         what: &str,
         limit: Limit,
-        wanted: impl Fn(&Value) -> bool,
+        condition: impl Fn(&Value) -> bool,
     ) -> Result<Value> {
         wait::until(limit, format!("{what} of record {name}"), || async {
-            let record = self.record(name).await?;
-            if wanted(&record) { Ok(Some(record)) } else { Err(anyhow!("{}", story(&record))) }
+            let record = self.get_run(name).await?;
+            if condition(&record) { Ok(Some(record)) } else { Err(anyhow!("{}", describe_run(&record))) }
         })
         .await
     }
 
     /// Waits until both receivers have the messages of a record, and checks their kinds in order.
-    pub async fn wait_told(&self, name: &str, kinds: &[&str]) -> Result<()> {
+    pub async fn wait_notified(&self, name: &str, kinds: &[&str]) -> Result<()> {
         wait::until(wait::SHORT, format!("the messages {kinds:?} of {name}"), || async {
             let (json, texts) = (self.webhooks.kinds(name), self.webhooks.texts());
             ensure!(json == kinds && texts.len() >= kinds.len(), "JSON {json:?}, Slack {texts:?}");
@@ -372,7 +372,7 @@ impl Maint {
 pub async fn wait_served(cluster: &Cluster) -> Result<()> {
     for i in 1..=NODES {
         let server = cluster.client(i).await?;
-        for path in [RECORDS, REPORTS] {
+        for path in [MAINTENANCES, REPORTS] {
             wait::until(wait::CONTROLLERS, format!("{path} at API server {i}"), || async {
                 server.get(path).await.map(Some)
             })
@@ -383,7 +383,7 @@ pub async fn wait_served(cluster: &Cluster) -> Result<()> {
 }
 
 /// Phase, message, warnings and timeline of a record, for people.
-pub fn story(record: &Value) -> String {
+pub fn describe_run(record: &Value) -> String {
     let status = &record["status"];
     let text = |value: &Value| value.as_str().unwrap_or("").to_string();
     let mut lines = vec![format!(

@@ -60,7 +60,7 @@ impl Network {
     }
 
     /// Makes the hub answer for every address of a range; the nodes' default route leads there.
-    pub fn answer_in_hub(&self, range: &str) -> Result<()> {
+    pub fn route_to_hub(&self, range: &str) -> Result<()> {
         ip(&["-n", &self.name("hub"), "route", "replace", "local", range, "dev", "lo"])
     }
 

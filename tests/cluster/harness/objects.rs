@@ -86,7 +86,7 @@ fn coredns() -> Value {
 }
 
 /// A merge patch that undoes what cases do to CoreDNS' Deployment; it changes nothing where nothing was done.
-pub fn coredns_as_it_was() -> Value {
+pub fn coredns_reset_patch() -> Value {
     let constraints = coredns()["spec"]["template"]["spec"]["topologySpreadConstraints"].take();
     let pod = json!({ "topologySpreadConstraints": constraints, "nodeSelector": null });
     json!({ "spec": { "replicas": 2, "template": { "spec": pod } } })

@@ -22,19 +22,19 @@ pub struct Pki {
 impl Pki {
     /// Makes everything below the run folder.
     pub fn create(run: &Path) -> Result<Self> {
-        let made = Self { pki: run.join("pki"), kubeconfigs: run.join("kc") };
-        fs::create_dir_all(&made.pki)?;
-        fs::create_dir_all(&made.kubeconfigs)?;
-        let ca = made.authority("ca")?;
-        let kubelet_ca = made.authority("kubelet-ca")?;
-        made.servers(&ca, &kubelet_ca)?;
-        made.clients(&ca)?;
+        let pki = Self { pki: run.join("pki"), kubeconfigs: run.join("kc") };
+        fs::create_dir_all(&pki.pki)?;
+        fs::create_dir_all(&pki.kubeconfigs)?;
+        let ca = pki.authority("ca")?;
+        let kubelet_ca = pki.authority("kubelet-ca")?;
+        pki.servers(&ca, &kubelet_ca)?;
+        pki.clients(&ca)?;
         // The service accounts' signing pair: the public half is no certificate.
         let pair = KeyPair::generate()?;
-        made.write("sa.key", &pair.serialize_pem())?;
-        made.write("sa.pub", &pair.public_key_pem())?;
-        made.write_kubeconfigs()?;
-        Ok(made)
+        pki.write("sa.key", &pair.serialize_pem())?;
+        pki.write("sa.pub", &pair.public_key_pem())?;
+        pki.write_kubeconfigs()?;
+        Ok(pki)
     }
 
     /// A file of the certificate folder.
@@ -87,8 +87,8 @@ impl Pki {
                 usage.clone(),
             )?;
         }
-        let played: Vec<String> = (0..kwok::NODES).map(|index| kwok::address(index).to_string()).collect();
-        self.leaf("kwok", kubelet_ca, &played, &[(DnType::CommonName, "system:node:kwok")], usage)
+        let addresses: Vec<String> = (0..kwok::NODES).map(|index| kwok::address(index).to_string()).collect();
+        self.leaf("kwok", kubelet_ca, &addresses, &[(DnType::CommonName, "system:node:kwok")], usage)
     }
 
     fn clients(&self, ca: &Issuer<'static, KeyPair>) -> Result<()> {
@@ -169,12 +169,12 @@ impl Pki {
             contexts.iter().map(|(n, i)| json!({ "name": n, "cluster": self.cluster_entry(*i) })).collect();
         let entries: Vec<_> =
             contexts.iter().map(|(n, _)| json!({ "name": n, "context": { "cluster": n, "user": "user" } })).collect();
-        let whole = json!({
+        let config = json!({
             "apiVersion": "v1", "kind": "Config", "clusters": clusters, "contexts": entries,
             "users": [{ "name": "user", "user": user }], "current-context": contexts[0].0,
         });
         let path = self.kubeconfig(name);
-        fs::write(&path, serde_json::to_string_pretty(&whole)?)
+        fs::write(&path, serde_json::to_string_pretty(&config)?)
             .with_context(|| format!("cannot write {}", path.display()))?;
         Ok(path)
     }

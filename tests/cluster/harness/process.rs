@@ -114,22 +114,22 @@ pub fn describe(status: ExitStatus) -> String {
     }
 }
 
-type Order = (Command, mpsc::Sender<std::io::Result<Child>>);
+type SpawnRequest = (Command, mpsc::Sender<std::io::Result<Child>>);
 
 /// The parent-death signal fires when the *thread* that forked ends, so one thread that never ends does all the forking.
 fn spawn_in_lasting_thread(command: Command) -> Result<Child> {
-    static ORDERS: OnceLock<mpsc::Sender<Order>> = OnceLock::new();
-    let orders = ORDERS.get_or_init(|| {
-        let (sender, receiver) = mpsc::channel::<Order>();
+    static REQUESTS: OnceLock<mpsc::Sender<SpawnRequest>> = OnceLock::new();
+    let requests = REQUESTS.get_or_init(|| {
+        let (sender, receiver) = mpsc::channel::<SpawnRequest>();
         thread::spawn(move || {
-            for (mut command, answer) in receiver {
-                answer.send(command.spawn()).ok();
+            for (mut command, reply) in receiver {
+                reply.send(command.spawn()).ok();
             }
         });
         sender
     });
-    let (answer, child) = mpsc::channel();
-    orders.send((command, answer)).map_err(|_| anyhow!("the spawning thread is gone"))?;
+    let (reply, child) = mpsc::channel();
+    requests.send((command, reply)).map_err(|_| anyhow!("the spawning thread is gone"))?;
     Ok(child.recv()??)
 }
 

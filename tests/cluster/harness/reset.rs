@@ -33,7 +33,7 @@ impl Cluster {
         self.plane.wait_leaders(&client).await?;
         remove_case_objects(&client).await?;
         objects::create(&client).await?;
-        client.merge(objects::COREDNS, &objects::coredns_as_it_was()).await?;
+        client.merge(objects::COREDNS, &objects::coredns_reset_patch()).await?;
         self.longhorn.reset(&client).await?;
         for i in 1..=NODES {
             clean_node(&client, i).await?;
@@ -82,25 +82,25 @@ async fn clean_node(client: &Client, i: usize) -> Result<()> {
     let node = client.get(&path).await?;
     let empty = serde_json::Map::new();
     let names = node["metadata"]["annotations"].as_object().unwrap_or(&empty).keys();
-    let ours = names.filter(|name| name.contains("maint.dev/") || name.starts_with("test/") || name.contains("kured"));
-    let removed: serde_json::Map<_, _> = ours.map(|name| (name.clone(), Value::Null)).collect();
+    let added = names.filter(|name| name.contains("maint.dev/") || name.starts_with("test/") || name.contains("kured"));
+    let removed: serde_json::Map<_, _> = added.map(|name| (name.clone(), Value::Null)).collect();
     let taints = node["spec"]["taints"].as_array().cloned().unwrap_or_default();
-    let kept: Vec<_> = taints
+    let retained: Vec<_> = taints
         .iter()
         .filter(|taint| taint["key"].as_str().is_some_and(|key| key.starts_with("node.kubernetes.io/")))
         .collect();
-    if removed.is_empty() && kept.len() == taints.len() && node["spec"]["unschedulable"] != true {
+    if removed.is_empty() && retained.len() == taints.len() && node["spec"]["unschedulable"] != true {
         return Ok(());
     }
     let mut spec = json!({ "unschedulable": null });
-    if kept.len() != taints.len() {
-        spec["taints"] = json!(kept);
+    if retained.len() != taints.len() {
+        spec["taints"] = json!(retained);
     }
     client.merge(&path, &json!({ "metadata": { "annotations": removed }, "spec": spec })).await.map(drop)
 }
 
 /// Budgets first, controllers before their pods, so that nothing comes back.
-async fn empty_namespace(client: &Client, name: &str, at_once: &Value) -> Result<()> {
+async fn empty_namespace(client: &Client, name: &str, immediately: &Value) -> Result<()> {
     let pods = format!("/api/v1/namespaces/{name}/pods");
     for pod in client.list(&pods).await? {
         let held = |finalizer: &Value| finalizer.as_str().is_some_and(|finalizer| finalizer.starts_with("test/"));
@@ -118,17 +118,17 @@ async fn empty_namespace(client: &Client, name: &str, at_once: &Value) -> Result
         format!("/apis/apps/v1/namespaces/{name}/replicasets"),
         pods,
     ] {
-        client.delete(&resource, Some(at_once)).await?;
+        client.delete(&resource, Some(immediately)).await?;
     }
     Ok(())
 }
 
 /// What the manifests of `deploy/` made, but for CRDs and namespaces.
-async fn remove_installation(client: &Client, at_once: &Value) -> Result<()> {
-    empty_namespace(client, "maint", at_once).await?;
-    empty_namespace(client, "maint-probe", at_once).await?;
-    client.delete("/api/v1/namespaces/maint-canary/pods", Some(at_once)).await?;
-    client.delete("/apis/apps/v1/namespaces/kube-system/daemonsets/kured", Some(at_once)).await?;
+async fn remove_installation(client: &Client, immediately: &Value) -> Result<()> {
+    empty_namespace(client, "maint", immediately).await?;
+    empty_namespace(client, "maint-probe", immediately).await?;
+    client.delete("/api/v1/namespaces/maint-canary/pods", Some(immediately)).await?;
+    client.delete("/apis/apps/v1/namespaces/kube-system/daemonsets/kured", Some(immediately)).await?;
     let rbac = "/apis/rbac.authorization.k8s.io/v1";
     let mut kinds: Vec<String> = ["clusterrolebindings", "clusterroles"].map(|kind| format!("{rbac}/{kind}")).to_vec();
     for namespace in ["maint", "maint-actions", "maint-canary", "maint-probe", "kube-system", "default"] {
@@ -141,13 +141,13 @@ async fn remove_installation(client: &Client, at_once: &Value) -> Result<()> {
 }
 
 async fn remove_case_objects(client: &Client) -> Result<()> {
-    let at_once = json!({ "gracePeriodSeconds": 0, "propagationPolicy": "Background" });
+    let immediately = json!({ "gracePeriodSeconds": 0, "propagationPolicy": "Background" });
     let of_cases = format!("labelSelector={}", CASE_LABEL.replace('/', "%2F"));
     // First what could refuse the rest.
     client.delete(&format!("{}?{of_cases}", admission::WEBHOOKS), None).await?;
     for namespace in client.list(&format!("/api/v1/namespaces?{of_cases}")).await? {
         let name = namespace["metadata"]["name"].as_str().unwrap_or("");
-        empty_namespace(client, name, &at_once).await?;
+        empty_namespace(client, name, &immediately).await?;
         if namespace["metadata"]["deletionTimestamp"].is_null() {
             client.delete(&format!("/api/v1/namespaces/{name}"), None).await?;
         }
@@ -161,13 +161,13 @@ async fn remove_case_objects(client: &Client) -> Result<()> {
     ] {
         client.delete(&format!("{kind}?{of_cases}"), None).await?;
     }
-    remove_installation(client, &at_once).await?;
-    client.delete(&format!("/api/v1/namespaces/{}/pods", objects::ACTIONS_NAMESPACE), Some(&at_once)).await?;
+    remove_installation(client, &immediately).await?;
+    client.delete(&format!("/api/v1/namespaces/{}/pods", objects::ACTIONS_NAMESPACE), Some(&immediately)).await?;
     // A DNS pod that a case has made unready is replaced.
     for pod in client.list("/api/v1/namespaces/kube-system/pods?labelSelector=k8s-app%3Dkube-dns").await? {
         if !pod["metadata"]["annotations"]["test/ready"].is_null() {
             let name = pod["metadata"]["name"].as_str().unwrap_or("");
-            client.delete(&format!("/api/v1/namespaces/kube-system/pods/{name}"), Some(&at_once)).await?;
+            client.delete(&format!("/api/v1/namespaces/kube-system/pods/{name}"), Some(&immediately)).await?;
         }
     }
     super::kured::remove(client).await?;

@@ -12,7 +12,7 @@ use super::net::Network;
 use super::process::{kill_recorded, start_time};
 
 /// A unix socket's path may have 107 bytes; the longest name that is put behind the folder has 16.
-const LONGEST: usize = 88;
+const MAX_PATH_BYTES: usize = 88;
 
 /// Everything a run writes is in here. Removed on drop unless it is kept.
 pub struct RunFolder {
@@ -82,7 +82,7 @@ impl Drop for RunFolder {
 /// Where the folders of all runs lie: in the build folder, or in the temporary one if that is too deep for sockets.
 pub fn base(target: &Path) -> PathBuf {
     let base = target.join("cluster-run");
-    if base.as_os_str().len() + 12 > LONGEST { std::env::temp_dir().join("maint-cluster-run") } else { base }
+    if base.as_os_str().len() + 12 > MAX_PATH_BYTES { std::env::temp_dir().join("maint-cluster-run") } else { base }
 }
 
 /// The control sockets of runs that are alive.
@@ -90,28 +90,28 @@ pub fn live_sockets(target: &Path) -> Vec<PathBuf> {
     let Ok(entries) = fs::read_dir(base(target)) else { return Vec::new() };
     let folders = entries.flatten().map(|entry| entry.path());
     folders
-        .filter(|folder| owner_lives(folder) == Some(true))
+        .filter(|folder| is_owner_running(folder) == Some(true))
         .map(|folder| folder.join("control.sock"))
         .filter(|s| s.exists())
         .collect()
 }
 
 /// Whether the process that made the folder still runs; `None` when the folder does not say.
-fn owner_lives(folder: &Path) -> Option<bool> {
+fn is_owner_running(folder: &Path) -> Option<bool> {
     let (id, started) = numbers(&fs::read_to_string(folder.join("owner")).ok()?)?;
     Some(start_time(id) == Some(started))
 }
 
 fn numbers(line: &str) -> Option<(u32, u64)> {
-    let mut words = line.split_whitespace();
-    Some((words.next()?.parse().ok()?, words.next()?.parse().ok()?))
+    let mut fields = line.split_whitespace();
+    Some((fields.next()?.parse().ok()?, fields.next()?.parse().ok()?))
 }
 
 /// Ends what runs whose owner is gone have left: processes by recorded id and start time, namespaces by prefix.
 fn clean(base: &Path) {
     let Ok(entries) = fs::read_dir(base) else { return };
     for folder in entries.flatten().map(|entry| entry.path()) {
-        match owner_lives(&folder) {
+        match is_owner_running(&folder) {
             Some(true) => {}
             Some(false) => {
                 for (id, started) in

@@ -27,24 +27,24 @@ const DIAL: Duration = Duration::from_secs(2);
 
 /// What becomes of a node's questions.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Way {
+pub enum Route {
     /// They reach a replica.
-    Open,
+    Forward,
     /// The answer comes so much later.
-    Late(Duration),
+    Delay(Duration),
     /// They are taken, and not answered until the way is another one; then the connection is closed.
-    Hangs,
+    Hang,
     /// They are answered with this status, and reach nobody.
-    Fails(u16),
+    Fail(u16),
     /// They are answered with a go that nobody granted: only for a lock that kured cannot take.
-    Goes,
+    AlwaysGo,
     /// A go is kept back until the way is another one; everything else passes.
-    KeepsGo,
+    WithholdGo,
 }
 
 /// What a node's kured was told.
 #[derive(Clone, Debug)]
-pub struct Told {
+pub struct KuredResponse {
     /// When the answer was made, as the audit log writes times.
     pub at: String,
     pub node: String,
@@ -54,7 +54,7 @@ pub struct Told {
     pub body: String,
 }
 
-impl Told {
+impl KuredResponse {
     /// Whether kured takes it as leave to reboot.
     pub fn is_go(&self) -> bool {
         self.status == 200 && self.body.contains("\"result\":[]")
@@ -63,33 +63,33 @@ impl Told {
 
 struct Node {
     name: String,
-    way: watch::Sender<Way>,
-    told: Arc<Mutex<Vec<Told>>>,
-    kept: AtomicUsize,
+    route: watch::Sender<Route>,
+    responses: Arc<Mutex<Vec<KuredResponse>>>,
+    withheld: AtomicUsize,
     replicas: Vec<SocketAddr>,
-    turn: AtomicUsize,
+    next_replica: AtomicUsize,
 }
 
 /// The ways of all nodes; they end on drop.
 pub struct Service {
     nodes: Vec<Arc<Node>>,
-    told: Arc<Mutex<Vec<Told>>>,
+    responses: Arc<Mutex<Vec<KuredResponse>>>,
     tasks: Vec<AbortHandle>,
 }
 
 impl Service {
     /// Listens on every node, for replicas at these addresses of the hub.
     pub async fn start(cluster: &Cluster, replicas: &[SocketAddr]) -> Result<Self> {
-        let told: Arc<Mutex<Vec<Told>>> = Arc::default();
+        let recorded: Arc<Mutex<Vec<KuredResponse>>> = Arc::default();
         let (mut nodes, mut tasks) = (Vec::new(), Vec::new());
         for i in 1..=NODES {
             let node = Arc::new(Node {
                 name: node_name(i),
-                way: watch::channel(Way::Open).0,
-                told: Arc::clone(&told),
-                kept: AtomicUsize::new(0),
+                route: watch::channel(Route::Forward).0,
+                responses: Arc::clone(&recorded),
+                withheld: AtomicUsize::new(0),
                 replicas: replicas.to_vec(),
-                turn: AtomicUsize::new(i),
+                next_replica: AtomicUsize::new(i),
             });
             let runtime = cluster.nodes[i - 1].handle();
             let listener = runtime.spawn(TcpListener::bind((Ipv4Addr::LOCALHOST, PORT))).await?;
@@ -97,7 +97,7 @@ impl Service {
             tasks.push(runtime.spawn(accept(listener, Arc::clone(&node))).abort_handle());
             nodes.push(node);
         }
-        Ok(Self { nodes, told, tasks })
+        Ok(Self { nodes, responses: recorded, tasks })
     }
 
     /// `--prometheus-url` of the processes; the name that is in the manifests has no DNS here.
@@ -106,19 +106,19 @@ impl Service {
     }
 
     /// Changes a node's way.
-    pub fn set(&self, node: &str, way: Way) -> Result<()> {
-        self.nodes[node_index(node)? - 1].way.send_replace(way);
+    pub fn set(&self, node: &str, route: Route) -> Result<()> {
+        self.nodes[node_index(node)? - 1].route.send_replace(route);
         Ok(())
     }
 
     /// How many goes are being kept back on a node.
-    pub fn kept(&self, node: &str) -> Result<usize> {
-        Ok(self.nodes[node_index(node)? - 1].kept.load(Ordering::Relaxed))
+    pub fn withheld(&self, node: &str) -> Result<usize> {
+        Ok(self.nodes[node_index(node)? - 1].withheld.load(Ordering::Relaxed))
     }
 
     /// All that was answered so far, in the order in which it was made.
-    pub fn told(&self) -> Vec<Told> {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner).clone()
+    pub fn responses(&self) -> Vec<KuredResponse> {
+        self.responses.lock().unwrap_or_else(PoisonError::into_inner).clone()
     }
 }
 
@@ -134,7 +134,7 @@ async fn accept(listener: TcpListener, node: Arc<Node>) {
     let mut connections = JoinSet::new();
     while let Ok((stream, _)) = listener.accept().await {
         let node = Arc::clone(&node);
-        let service = service_fn(move |request| pass(request, Arc::clone(&node)));
+        let service = service_fn(move |request| handle(request, Arc::clone(&node)));
         connections.spawn(async move {
             hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok();
         });
@@ -142,45 +142,45 @@ async fn accept(listener: TcpListener, node: Arc<Node>) {
 }
 
 /// One question. An error closes the connection.
-async fn pass(request: Request<Incoming>, node: Arc<Node>) -> Result<Response<Full<Bytes>>> {
-    let mut changes = node.way.subscribe();
-    let way = *changes.borrow_and_update();
-    match way {
-        Way::Hangs => {
+async fn handle(request: Request<Incoming>, node: Arc<Node>) -> Result<Response<Full<Bytes>>> {
+    let mut changes = node.route.subscribe();
+    let route = *changes.borrow_and_update();
+    match route {
+        Route::Hang => {
             changes.changed().await.ok();
             bail!("hung up");
         }
-        Way::Fails(status) => {
+        Route::Fail(status) => {
             let (replica, body) = (None, String::new());
-            node.note(Told { at: now_micros(), node: node.name.clone(), replica, status, body });
+            node.record(KuredResponse { at: now_micros(), node: node.name.clone(), replica, status, body });
             return Ok(Response::builder().status(status).body(Full::default())?);
         }
-        Way::Goes => {
+        Route::AlwaysGo => {
             let body = r#"{"status":"success","data":{"resultType":"vector","result":[]}}"#;
             let (replica, text) = (None, body.to_string());
-            node.note(Told { at: now_micros(), node: node.name.clone(), replica, status: 200, body: text });
+            node.record(KuredResponse { at: now_micros(), node: node.name.clone(), replica, status: 200, body: text });
             return Ok(Response::builder().status(200).body(Full::from(body))?);
         }
-        Way::Open | Way::Late(_) | Way::KeepsGo => {}
+        Route::Forward | Route::Delay(_) | Route::WithholdGo => {}
     }
     let (parts, body) = request.into_parts();
     let body = body.collect().await?.to_bytes();
-    let (replica, status, text) = node.ask(parts, body).await?;
-    let told = Told {
+    let (replica, status, text) = node.forward(parts, body).await?;
+    let recorded = KuredResponse {
         at: now_micros(),
         node: node.name.clone(),
         replica: Some(replica),
         status,
         body: String::from_utf8_lossy(&text).into_owned(),
     };
-    let is_go = told.is_go();
-    node.note(told);
-    match way {
-        Way::Late(by) => tokio::time::sleep(by).await,
-        Way::KeepsGo if is_go => {
-            node.kept.fetch_add(1, Ordering::Relaxed);
+    let is_go = recorded.is_go();
+    node.record(recorded);
+    match route {
+        Route::Delay(by) => tokio::time::sleep(by).await,
+        Route::WithholdGo if is_go => {
+            node.withheld.fetch_add(1, Ordering::Relaxed);
             changes.changed().await.ok();
-            node.kept.fetch_sub(1, Ordering::Relaxed);
+            node.withheld.fetch_sub(1, Ordering::Relaxed);
         }
         _ => {}
     }
@@ -191,17 +191,17 @@ async fn pass(request: Request<Incoming>, node: Arc<Node>) -> Result<Response<Fu
 }
 
 impl Node {
-    fn note(&self, told: Told) {
-        self.told.lock().unwrap_or_else(PoisonError::into_inner).push(told);
+    fn record(&self, recorded: KuredResponse) {
+        self.responses.lock().unwrap_or_else(PoisonError::into_inner).push(recorded);
     }
 
     /// Asks the replicas in turn until one answers; nobody's answer closes the connection.
-    async fn ask(&self, parts: http::request::Parts, body: Bytes) -> Result<(usize, u16, Bytes)> {
-        let first = self.turn.fetch_add(1, Ordering::Relaxed);
+    async fn forward(&self, parts: http::request::Parts, body: Bytes) -> Result<(usize, u16, Bytes)> {
+        let first = self.next_replica.fetch_add(1, Ordering::Relaxed);
         let mut last = anyhow::anyhow!("there is no replica");
         for step in 0..self.replicas.len() {
             let index = (first + step) % self.replicas.len();
-            match ask(self.replicas[index], &parts, body.clone()).await {
+            match send(self.replicas[index], &parts, body.clone()).await {
                 Ok((status, text)) => return Ok((index, status, text)),
                 Err(error) => last = error,
             }
@@ -210,7 +210,7 @@ impl Node {
     }
 }
 
-async fn ask(replica: SocketAddr, parts: &http::request::Parts, body: Bytes) -> Result<(u16, Bytes)> {
+async fn send(replica: SocketAddr, parts: &http::request::Parts, body: Bytes) -> Result<(u16, Bytes)> {
     let stream = tokio::time::timeout(DIAL, TcpStream::connect(replica)).await??;
     let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(stream)).await?;
     tokio::spawn(connection);

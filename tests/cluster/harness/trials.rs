@@ -12,7 +12,7 @@ pub type Shared = Arc<OnceLock<Arc<Cluster>>>;
 
 /// Brings the cluster up where a trial is to be run, runs them, calls `told` once their results are printed, and ends the
 /// cluster; its logs are kept where a trial failed.
-pub fn run(mut arguments: Arguments, cluster: &Shared, trials: Vec<Trial>, told: impl FnOnce()) -> ExitCode {
+pub fn run(mut arguments: Arguments, cluster: &Shared, trials: Vec<Trial>, after_results: impl FnOnce()) -> ExitCode {
     // All share one cluster, and most of them break it for a while.
     arguments.test_threads = Some(1);
     // A list or a filter without a match needs no cluster.
@@ -26,7 +26,7 @@ pub fn run(mut arguments: Arguments, cluster: &Shared, trials: Vec<Trial>, told:
         }
     }
     let conclusion = libtest_mimic::run(&arguments, trials);
-    told();
+    after_results();
     if let Some(cluster) = cluster.get() {
         if conclusion.has_failed() {
             cluster.keep_logs();

@@ -10,12 +10,12 @@ use anyhow::{Result, anyhow};
 #[derive(Clone, Copy, Debug)]
 pub struct Limit {
     pub name: &'static str,
-    pub length: Duration,
+    pub duration: Duration,
 }
 
 impl Limit {
     pub const fn seconds(name: &'static str, seconds: u64) -> Self {
-        Self { name, length: Duration::from_secs(seconds) }
+        Self { name, duration: Duration::from_secs(seconds) }
     }
 }
 
@@ -48,7 +48,7 @@ where
             Ok(None) => last = "not yet".to_string(),
             Err(error) => last = format!("{error:#}"),
         }
-        if start.elapsed() >= limit.length {
+        if start.elapsed() >= limit.duration {
             return Err(expired(limit, what, &last));
         }
         tokio::time::sleep(INTERVAL).await;
@@ -56,12 +56,12 @@ where
 }
 
 /// Looks again and again for so long: the first error is the answer. For what must not happen.
-pub async fn holds<F, Fut>(length: Duration, mut probe: F) -> Result<()>
+pub async fn consistently<F, Fut>(duration: Duration, mut probe: F) -> Result<()>
 where
     F: FnMut() -> Fut,
     Fut: Future<Output = Result<()>>,
 {
-    let end = Instant::now() + length;
+    let end = Instant::now() + duration;
     while Instant::now() < end {
         probe().await?;
         tokio::time::sleep(INTERVAL).await;
@@ -76,7 +76,7 @@ pub fn until_blocking<T>(limit: Limit, what: impl Display, mut probe: impl FnMut
         if let Some(value) = probe() {
             return Ok(value);
         }
-        if start.elapsed() >= limit.length {
+        if start.elapsed() >= limit.duration {
             return Err(expired(limit, what, "not yet"));
         }
         std::thread::sleep(Duration::from_millis(20));
@@ -87,6 +87,6 @@ fn expired(limit: Limit, what: impl Display, last: &str) -> anyhow::Error {
     anyhow!(
         "limit `{}` of {} s reached while waiting for {what}; last answer: {last}",
         limit.name,
-        limit.length.as_secs()
+        limit.duration.as_secs()
     )
 }

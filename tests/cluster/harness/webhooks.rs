@@ -100,12 +100,12 @@ async fn accept(listener: TcpListener, received: Arc<Mutex<Vec<Message>>>) {
 async fn connection(stream: TcpStream, received: Arc<Mutex<Vec<Message>>>) {
     let service = service_fn(|request| {
         let received = received.clone();
-        async move { Ok::<_, Infallible>(answer(request, &received).await) }
+        async move { Ok::<_, Infallible>(respond(request, &received).await) }
     });
     hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok();
 }
 
-async fn answer(request: Request<Incoming>, received: &Mutex<Vec<Message>>) -> Response<Full<Bytes>> {
+async fn respond(request: Request<Incoming>, received: &Mutex<Vec<Message>>) -> Response<Full<Bytes>> {
     let path = request.uri().path().to_string();
     let id = request.headers().get("webhook-id").and_then(|id| id.to_str().ok()).unwrap_or("").to_string();
     let body = request.into_body().collect().await.ok().and_then(|body| serde_json::from_slice(&body.to_bytes()).ok());

@@ -63,7 +63,7 @@ impl Api {
         let response = self.client.send(request.body(Body::from(bytes))?).await?;
         let code = response.status().as_u16();
         let bytes = response.into_body().collect().await?.to_bytes();
-        Ok(Reply::Answer { code, body: serde_json::from_slice(&bytes).unwrap_or_default() })
+        Ok(Reply::Response { code, body: serde_json::from_slice(&bytes).unwrap_or_default() })
     }
 }
 

@@ -12,7 +12,7 @@ use regex::Regex;
 /// As they are written; names and defaults are those of 1.23.0.
 #[derive(clap::Parser, Debug)]
 #[command(name = "kured", disable_help_flag = true, args_override_self = true)]
-struct Words {
+struct RawFlags {
     #[arg(long, default_value = "")]
     node_id: String,
     #[arg(long, default_value = "kube-system")]
@@ -105,8 +105,8 @@ pub struct Flags {
 
 impl Flags {
     /// From a command line and the environment. `KURED_<FLAG>` wins over flags since 1.16.2 and loses before.
-    pub fn parse(words: Vec<String>) -> Result<Self> {
-        let version = words.iter().find_map(|word| word.strip_prefix("--play-version=")).unwrap_or("1.23.0");
+    pub fn parse(args: Vec<String>) -> Result<Self> {
+        let version = args.iter().find_map(|arg| arg.strip_prefix("--play-version=")).unwrap_or("1.23.0");
         let range = Version::parse(version).and_then(Version::range);
         let mut environment: Vec<String> = Vec::new();
         for (name, value) in std::env::vars() {
@@ -119,61 +119,61 @@ impl Flags {
         }
         let program = std::iter::once("kured".to_string());
         let all: Vec<String> = match range {
-            Some(Range::Current) => program.chain(words).chain(environment).collect(),
-            _ => program.chain(environment).chain(words).collect(),
+            Some(Range::Current) => program.chain(args).chain(environment).collect(),
+            _ => program.chain(environment).chain(args).collect(),
         };
-        Self::of(Words::try_parse_from(all)?)
+        Self::of(RawFlags::try_parse_from(all)?)
     }
 
-    fn of(words: Words) -> Result<Self> {
-        let version = Version::parse(&words.play_version).context("--play-version is no release")?;
-        let regexp = match words.alert_filter_regexp.as_str() {
+    fn of(args: RawFlags) -> Result<Self> {
+        let version = Version::parse(&args.play_version).context("--play-version is no release")?;
+        let regexp = match args.alert_filter_regexp.as_str() {
             "" => None,
             text => Some(Regex::new(text).context("--alert-filter-regexp")?),
         };
-        if !(words.time_factor > 0.0 && words.time_factor <= 1.0) {
-            bail!("--time-factor {} is not above 0 and at most 1", words.time_factor);
+        if !(args.time_factor > 0.0 && args.time_factor <= 1.0) {
+            bail!("--time-factor {} is not above 0 and at most 1", args.time_factor);
         }
         let alerts = AlertFilter {
             regexp,
-            match_only: boolean(&words.alert_filter_match_only)?,
-            firing_only: boolean(&words.alert_firing_only)?,
+            match_only: boolean(&args.alert_filter_match_only)?,
+            firing_only: boolean(&args.alert_firing_only)?,
         };
         let settings = Settings {
             version,
-            ds_namespace: words.ds_namespace,
-            ds_name: words.ds_name,
-            lock_annotation: words.lock_annotation,
-            concurrency: words.concurrency,
-            lock_ttl: words.lock_ttl,
-            lock_release_delay: words.lock_release_delay,
-            drain_delay: words.drain_delay,
-            drain_timeout: words.drain_timeout,
-            drain_grace: words.drain_grace_period,
-            drain_pod_selector: words.drain_pod_selector,
-            reboot_delay: words.reboot_delay,
-            taint: words.prefer_no_schedule_taint,
-            annotate_nodes: boolean(&words.annotate_nodes)?,
-            period: words.period,
-            force_reboot: boolean(&words.force_reboot)?,
-            window: Window::parse(&words.reboot_days, &words.start_time, &words.end_time, &words.time_zone)
+            ds_namespace: args.ds_namespace,
+            ds_name: args.ds_name,
+            lock_annotation: args.lock_annotation,
+            concurrency: args.concurrency,
+            lock_ttl: args.lock_ttl,
+            lock_release_delay: args.lock_release_delay,
+            drain_delay: args.drain_delay,
+            drain_timeout: args.drain_timeout,
+            drain_grace: args.drain_grace_period,
+            drain_pod_selector: args.drain_pod_selector,
+            reboot_delay: args.reboot_delay,
+            taint: args.prefer_no_schedule_taint,
+            annotate_nodes: boolean(&args.annotate_nodes)?,
+            period: args.period,
+            force_reboot: boolean(&args.force_reboot)?,
+            window: Window::parse(&args.reboot_days, &args.start_time, &args.end_time, &args.time_zone)
                 .context("Failed to build time window")?,
-            prometheus_url: Some(words.prometheus_url).filter(|url| !url.is_empty()),
+            prometheus_url: Some(args.prometheus_url).filter(|url| !url.is_empty()),
             alerts,
-            pod_selectors: words.blocking_pod_selector,
-            pre_labels: labels(&words.pre_reboot_node_labels)?,
-            post_labels: labels(&words.post_reboot_node_labels)?,
-            startup_period: Duration::from_secs(60).mul_f64(words.time_factor),
+            pod_selectors: args.blocking_pod_selector,
+            pre_labels: labels(&args.pre_reboot_node_labels)?,
+            post_labels: labels(&args.post_reboot_node_labels)?,
+            startup_period: Duration::from_secs(60).mul_f64(args.time_factor),
         };
         Ok(Self {
             settings,
-            node_id: words.node_id,
-            credentials: words.credentials,
-            metrics_host: words.metrics_host,
-            metrics_port: words.metrics_port,
-            sentinel: words.reboot_sentinel,
-            sentinel_command: split(&words.reboot_sentinel_command),
-            reboot_command: split(&words.reboot_command),
+            node_id: args.node_id,
+            credentials: args.credentials,
+            metrics_host: args.metrics_host,
+            metrics_port: args.metrics_port,
+            sentinel: args.reboot_sentinel,
+            sentinel_command: split(&args.reboot_sentinel_command),
+            reboot_command: split(&args.reboot_command),
         })
     }
 
@@ -191,8 +191,8 @@ impl Flags {
     }
 }
 
-async fn run(words: &[String]) -> Result<(), String> {
-    let Some((program, arguments)) = words.split_first() else { return Err("no command".to_string()) };
+async fn run(args: &[String]) -> Result<(), String> {
+    let Some((program, arguments)) = args.split_first() else { return Err("no command".to_string()) };
     let status = tokio::process::Command::new(program).args(arguments).status().await;
     match status {
         Ok(status) if status.success() => Ok(()),
@@ -206,11 +206,11 @@ fn split(text: &str) -> Vec<String> {
     text.split_whitespace().map(str::to_string).collect()
 }
 
-fn labels(words: &[String]) -> Result<Vec<(String, String)>> {
-    let pair = |word: &String| {
-        word.split_once('=').map(|(key, value)| (key.to_string(), value.to_string())).context("a label without `=`")
+fn labels(args: &[String]) -> Result<Vec<(String, String)>> {
+    let pair = |arg: &String| {
+        arg.split_once('=').map(|(key, value)| (key.to_string(), value.to_string())).context("a label without `=`")
     };
-    words.iter().map(pair).collect()
+    args.iter().map(pair).collect()
 }
 
 fn boolean(text: &str) -> Result<bool> {

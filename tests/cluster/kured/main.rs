@@ -9,7 +9,7 @@
 mod api;
 mod flags;
 mod metrics;
-mod question;
+mod query;
 
 use std::process::ExitCode;
 use std::sync::Arc;
@@ -17,8 +17,8 @@ use std::time::Duration;
 
 use anyhow::{Context as _, Result};
 use jiff::Timestamp;
-use maint_sim::fakes::kured::answer::Answer;
 use maint_sim::fakes::kured::log::{self, Level};
+use maint_sim::fakes::kured::response::QueryResponse;
 use maint_sim::fakes::kured::{Effect, Event, Fractions, Kured};
 use maint_sim::random::Random;
 use tokio::sync::Mutex;
@@ -26,7 +26,7 @@ use tokio::task::JoinSet;
 
 use api::Api;
 use flags::Flags;
-use question::Asker;
+use query::PrometheusClient;
 
 fn main() -> ExitCode {
     let flags = match Flags::parse(std::env::args().skip(1).collect()) {
@@ -39,20 +39,20 @@ fn main() -> ExitCode {
     let run = tokio::runtime::Builder::new_current_thread().enable_all().build();
     let end = run.context("no runtime").and_then(|runtime| runtime.block_on(run_as_kured(flags)));
     end.unwrap_or_else(|error| {
-        say(Level::Fatal, &format!("{error:#}"));
+        write_log(Level::Fatal, &format!("{error:#}"));
         ExitCode::FAILURE
     })
 }
 
-fn say(level: Level, text: &str) {
+fn write_log(level: Level, text: &str) {
     eprintln!("{}", log::line(Timestamp::now(), level, text));
 }
 
 /// What the effects are performed with.
-struct Outside {
+struct Environment {
     flags: Flags,
     api: Api,
-    asker: Mutex<Asker>,
+    prometheus: Mutex<PrometheusClient>,
 }
 
 async fn run_as_kured(flags: Flags) -> Result<ExitCode> {
@@ -60,19 +60,19 @@ async fn run_as_kured(flags: Flags) -> Result<ExitCode> {
     let listener = metrics::listen(&flags.metrics_host, flags.metrics_port).await?;
     tokio::spawn(metrics::serve(listener, flags.clone()));
     let api = Api::in_cluster(&flags.credentials).await?;
-    let asker = Mutex::new(Asker::new(flags.settings.prometheus_url.as_deref().unwrap_or_default()));
-    let outside = Arc::new(Outside { flags, api, asker });
+    let prometheus = Mutex::new(PrometheusClient::new(flags.settings.prometheus_url.as_deref().unwrap_or_default()));
+    let environment = Arc::new(Environment { flags, api, prometheus });
     let mut random = Random::new(seed());
     let fractions = Fractions::millionths(random.next(), random.next());
-    let mut kured = Kured::new(outside.flags.settings.clone(), &outside.flags.node_id, fractions);
+    let mut kured = Kured::new(environment.flags.settings.clone(), &environment.flags.node_id, fractions);
     let mut events = JoinSet::new();
     let mut effects = kured.step(Timestamp::now(), Event::Start);
     loop {
         for effect in effects {
             match effect {
-                Effect::Log(level, text) => say(level, &text),
+                Effect::Log(level, text) => write_log(level, &text),
                 Effect::Exit(code) => return Ok(ExitCode::from(u8::try_from(code).unwrap_or(1))),
-                effect => drop(events.spawn(perform(Arc::clone(&outside), effect))),
+                effect => drop(events.spawn(perform(Arc::clone(&environment), effect))),
             }
         }
         // Without anything under way it waits for ever, as the real one does.
@@ -95,22 +95,22 @@ async fn until(at: Timestamp) {
     tokio::time::sleep(ahead).await;
 }
 
-async fn perform(outside: Arc<Outside>, effect: Effect) -> Event {
+async fn perform(environment: Arc<Environment>, effect: Effect) -> Event {
     match effect {
         Effect::Api { id, not_before, call } => {
             until(not_before).await;
-            Event::Api(id, outside.api.send(&call).await)
+            Event::Api(id, environment.api.send(&call).await)
         }
-        Effect::Ask(id) => match outside.asker.lock().await.ask().await {
-            Answer::Hang => std::future::pending().await,
-            answer => Event::Asked(id, answer),
+        Effect::Query(id) => match environment.prometheus.lock().await.query().await {
+            QueryResponse::Hang => std::future::pending().await,
+            response => Event::Queried(id, response),
         },
-        Effect::Sentinel(id) => Event::Sentinel(id, outside.flags.is_required().await),
+        Effect::Sentinel(id) => Event::Sentinel(id, environment.flags.is_required().await),
         Effect::Sleep(id, at) => {
             until(at).await;
             Event::Woken(id)
         }
-        Effect::Reboot(id) => Event::Rebooted(id, outside.flags.reboot().await),
+        Effect::Reboot(id) => Event::Rebooted(id, environment.flags.reboot().await),
         Effect::Log(..) | Effect::Exit(_) => std::future::pending().await,
     }
 }

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use serde_json::{Map, Value, json};
 
 use crate::support::DUMP;
-use crate::tidy::{files, text_of};
+use crate::tidy::{files, read_text};
 
 /// Volumes for each node; each has three replicas, an engine and two attachments.
-pub const VOLUMES_A_NODE: usize = 4;
+pub const VOLUMES_PER_NODE: usize = 4;
 /// Pods of a worker beside kured's.
-const PODS_A_NODE: usize = 9;
+const PODS_PER_NODE: usize = 9;
 /// The volume and the instance manager that are copied.
 const VOLUME: &str = "pvc-1c7f6f0e-4a35-4a0f-b8de-3a1d5b1f0a01";
 const MANAGER: &str = "instance-manager-000000000000000034aa1081c5b63c28";
@@ -49,10 +49,10 @@ impl Cluster {
     pub fn new(nodes: usize) -> Self {
         let mut cluster = Self { kinds: BTreeMap::new(), workers: nodes - 3 };
         let lists =
-            files(DUMP, "").into_iter().map(|path| serde_saphyr::from_str::<Value>(&text_of(&path)).expect("a list"));
+            files(DUMP, "").into_iter().map(|path| serde_saphyr::from_str::<Value>(&read_text(&path)).expect("a list"));
         let shipped: Vec<Value> =
             lists.flat_map(|list| list["items"].as_array().cloned().unwrap_or_default()).collect();
-        let volumes = nodes * VOLUMES_A_NODE - shipped.iter().filter(|object| object["kind"] == "Volume").count();
+        let volumes = nodes * VOLUMES_PER_NODE - shipped.iter().filter(|object| object["kind"] == "Volume").count();
         for object in &shipped {
             cluster.add(object.clone(), &[("10.20.0.", "127.0.0.")], 1);
         }
@@ -64,10 +64,10 @@ impl Cluster {
                 cluster.add(object, &marks, volumes);
             } else if ["worker1", MANAGER, "kured-4vqzn"].contains(&name) {
                 let marks = [("worker1", "§n"), ("manager-00000", "manager-§iw"), ("4vqzn", "§i")];
-                cluster.add(of_a_worker(object), &marks, cluster.workers);
+                cluster.add(into_worker_object(object), &marks, cluster.workers);
             } else if name.starts_with("metrics-server") && object["kind"] == "Pod" {
                 let marks = [("worker3", "§n"), ("wzlqr", "§i"), ("metrics-server", "web"), ("kube-system", "shop")];
-                cluster.add(object, &marks, cluster.workers * PODS_A_NODE);
+                cluster.add(object, &marks, cluster.workers * PODS_PER_NODE);
             }
         }
         cluster
@@ -86,28 +86,28 @@ impl Cluster {
         };
         object["metadata"]["managedFields"] = json!([manager("spec"), manager("status")]);
         let text = marks.iter().fold(object.to_string(), |text, (from, to)| text.replace(from, to));
-        let word = |key: &str| object[key].as_str().unwrap_or_default().to_owned();
+        let field = |key: &str| object[key].as_str().unwrap_or_default().to_owned();
         let (model, pieces) =
             (serde_json::from_str(&text).expect("JSON"), text.split('§').map(str::to_owned).collect());
-        self.kinds.entry((word("apiVersion"), word("kind"))).or_default().push(Series { model, pieces, count });
+        self.kinds.entry((field("apiVersion"), field("kind"))).or_default().push(Series { model, pieces, count });
     }
 
     /// One page of a list.
-    pub fn page(&self, api_version: &str, kind: &str, wanted: &Selection<'_>, now: &str) -> String {
+    pub fn page(&self, api_version: &str, kind: &str, selection: &Selection<'_>, now: &str) -> String {
         let selected = |series: &&Series| {
             let metadata = &series.model["metadata"];
             let has = |label: &str| label.split_once('=').is_some_and(|(key, value)| metadata["labels"][key] == value);
-            wanted.namespace.is_none_or(|name| metadata["namespace"] == name) && wanted.label.is_none_or(has)
+            selection.namespace.is_none_or(|name| metadata["namespace"] == name) && selection.label.is_none_or(has)
         };
         let all = self.kinds.get(&(api_version.to_owned(), kind.to_owned())).into_iter().flatten().filter(selected);
-        let copies = all.flat_map(|series| self.numbers(series, wanted.node).map(move |number| (series, number)));
-        let mut rest = copies.skip(wanted.from);
+        let copies = all.flat_map(|series| self.numbers(series, selection.node).map(move |number| (series, number)));
+        let mut rest = copies.skip(selection.from);
         let mut text = format!(r#"{{"kind":"{kind}List","apiVersion":"{api_version}","items":["#);
-        for (index, (series, number)) in rest.by_ref().take(wanted.limit).enumerate() {
+        for (index, (series, number)) in rest.by_ref().take(selection.limit).enumerate() {
             text.push_str(if index == 0 { "" } else { "," });
             self.write(&mut text, series, number, now);
         }
-        let next = rest.next().map(|_| (wanted.from + wanted.limit).to_string()).unwrap_or_default();
+        let next = rest.next().map(|_| (selection.from + selection.limit).to_string()).unwrap_or_default();
         text + &format!(r#"],"metadata":{{"continue":"{next}"}}}}"#)
     }
 
@@ -137,10 +137,10 @@ impl Cluster {
 }
 
 /// What a server has, made that of a worker.
-fn of_a_worker(mut object: Value) -> Value {
+fn into_worker_object(mut object: Value) -> Value {
     if object["kind"] == "InstanceManager" {
         let instances = |ends: &[&str]| -> Value {
-            let names = (0..VOLUMES_A_NODE).flat_map(|volume| ends.iter().map(move |end| format!("§{volume}-{end}")));
+            let names = (0..VOLUMES_PER_NODE).flat_map(|volume| ends.iter().map(move |end| format!("§{volume}-{end}")));
             names.map(|name| (name.clone(), json!({"spec": {"name": name}, "status": {"state": "running"}}))).collect()
         };
         object["status"]["instanceEngines"] = instances(&["e-0"]);

@@ -70,16 +70,17 @@ impl Servers {
             let (servers, tls) = (self.clone(), tls.clone());
             connections.spawn(async move {
                 let Ok(stream) = tls.accept(stream).await else { return };
-                let answer =
-                    |request: Request<Incoming>| std::future::ready(Ok::<_, Infallible>(servers.answer(request.uri())));
+                let handler = |request: Request<Incoming>| {
+                    std::future::ready(Ok::<_, Infallible>(servers.respond(request.uri())))
+                };
                 let _ = hyper::server::conn::http1::Builder::new()
-                    .serve_connection(TokioIo::new(stream), service_fn(answer))
+                    .serve_connection(TokioIo::new(stream), service_fn(handler))
                     .await;
             });
         }
     }
 
-    fn answer(&self, uri: &Uri) -> Response<Full<Bytes>> {
+    fn respond(&self, uri: &Uri) -> Response<Full<Bytes>> {
         let is_ok = ["/version", "/readyz", "/healthz"].iter().any(|end| uri.path().ends_with(end));
         let (head, body) = match if is_ok { Some("ok".to_owned()) } else { self.list(uri) } {
             Some(body) => (Response::builder().header("audit-id", "1"), body),
@@ -106,7 +107,7 @@ impl Servers {
         let query = uri.query()?.replace("%3D", "=").replace("%2F", "/");
         let value = |key: &str| query.split('&').find_map(|pair| pair.strip_prefix(key));
         let number = |key: &str| value(key).and_then(|text| text.parse().ok());
-        let wanted = Selection {
+        let selection = Selection {
             // Without storage what is left of these kinds is the budget of DNS.
             namespace: if of_storage && !self.storage { Some("kube-system") } else { namespace },
             label: value("labelSelector="),
@@ -114,6 +115,6 @@ impl Servers {
             from: number("continue=").unwrap_or(0),
             limit: number("limit=")?,
         };
-        Some(self.cluster.page(version, spec.kind, &wanted, &jiff::Timestamp::now().to_string()))
+        Some(self.cluster.page(version, spec.kind, &selection, &jiff::Timestamp::now().to_string()))
     }
 }

@@ -4,7 +4,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use maint_core::config::Settings;
-use maint_sim::demo::door::Door;
+use maint_sim::demo::listeners::Listeners;
 use tempfile::TempDir;
 
 /// A folder that is gone with this value: a kubeconfig, the certificate it names, and the service's configuration.
@@ -17,14 +17,14 @@ impl Files {
     ///
     /// # Errors
     /// If there is no place for them.
-    pub fn write(door: &Door, settings: &Settings) -> anyhow::Result<Self> {
+    pub fn write(listener: &Listeners, settings: &Settings) -> anyhow::Result<Self> {
         let folder =
             tempfile::Builder::new().prefix("maint-demo-").tempdir().context("no folder for the kubeconfig")?;
         let files = Self { folder };
         let authority = files.path("ca.crt");
-        put(&authority, door.authority())?;
-        put(&files.kubeconfig(), &door.kubeconfig(&authority.display().to_string()))?;
-        put(&files.config(), &settings.to_toml()?)?;
+        write_file(&authority, listener.authority())?;
+        write_file(&files.kubeconfig(), &listener.kubeconfig(&authority.display().to_string()))?;
+        write_file(&files.config(), &settings.to_toml()?)?;
         Ok(files)
     }
 
@@ -43,6 +43,6 @@ impl Files {
     }
 }
 
-fn put(path: &Path, text: &str) -> anyhow::Result<()> {
+fn write_file(path: &Path, text: &str) -> anyhow::Result<()> {
     std::fs::write(path, text).with_context(|| format!("{} cannot be written", path.display()))
 }

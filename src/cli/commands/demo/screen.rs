@@ -5,13 +5,13 @@ use std::io;
 
 use maint_core::api::Status;
 use maint_core::jiff::Timestamp;
-use maint_core::text::tame;
-use maint_sim::demo::{Audience, Line, Outcome, Story, Voice};
+use maint_core::text::sanitize;
+use maint_sim::demo::{DemoOutput, DemoScenario, Line, LineSource, Outcome};
 use textwrap::WordSplitter;
 
 use super::files::Files;
 use crate::cli::interrupt::Interrupts;
-use crate::cli::output::Paint;
+use crate::cli::output::Style;
 use crate::cli::{Common, Output, terminal};
 
 /// Columns of the text; most terminals have as many.
@@ -21,32 +21,32 @@ const MARGIN: usize = 20;
 
 /// Where the night is told.
 pub struct Screen {
-    paint: Paint,
+    style: Style,
     /// Whether stdout is kept for a document.
-    aside: bool,
+    to_stderr: bool,
     live: terminal::Screen,
     /// Whether the cluster stays open when the story is over.
-    stays: bool,
+    keep_serving: bool,
 }
 
 impl Screen {
     /// The screen of this process.
     pub fn new(common: &Common) -> Self {
         let live = terminal::Screen::new();
-        Self { paint: common.paint(), aside: common.output == Output::Json, live, stays: false }
+        Self { style: common.style(), to_stderr: common.output == Output::Json, live, keep_serving: false }
     }
 
     /// What somebody should know before it begins.
     ///
     /// # Errors
     /// If nobody reads it.
-    pub fn opening(&mut self, story: &Story, begin: Timestamp) -> io::Result<()> {
-        let mut text = format!("{}: {}\n", story.name, story.about);
+    pub fn print_intro(&mut self, scenario: &DemoScenario, start: Timestamp) -> io::Result<()> {
+        let mut text = format!("{}: {}\n", scenario.name, scenario.summary);
         let about = format!(
             "{} Everything is in the memory of this process; nothing outside of it is asked or changed. Waits are shorter \
              than maint's defaults. It is {} UTC.",
-            story.opening,
-            begin.strftime("%a %Y-%m-%d %H:%M")
+            scenario.introduction,
+            start.strftime("%a %Y-%m-%d %H:%M")
         );
         for line in wrapped(&about, COLUMNS) {
             let _ = writeln!(text, "{line}");
@@ -59,8 +59,8 @@ impl Screen {
     ///
     /// # Errors
     /// If nobody reads it.
-    pub fn invite(&mut self, files: Files) -> io::Result<Files> {
-        self.stays = true;
+    pub fn print_access(&mut self, files: Files) -> io::Result<Files> {
+        self.keep_serving = true;
         let text = format!(
             "Look at it from another terminal; until the story is over its clock is behind this machine's:\n  export \
              KUBECONFIG={} MAINT_CONFIG={}\n  maint status; maint matrix; kubectl get nodes,maintenances\n\n",
@@ -81,13 +81,13 @@ impl Screen {
 
     fn write(&mut self, text: &str) -> io::Result<()> {
         self.clear()?;
-        if self.aside { terminal::talk(text) } else { terminal::data(text) }
+        if self.to_stderr { terminal::stderr(text) } else { terminal::stdout(text) }
     }
 }
 
-impl Audience for Screen {
+impl DemoOutput for Screen {
     fn line(&mut self, line: &Line) -> io::Result<()> {
-        let text = shown(line, self.paint);
+        let text = format_line(line, self.style);
         self.write(&text)
     }
 
@@ -96,8 +96,8 @@ impl Audience for Screen {
         self.live.live(&line)
     }
 
-    async fn over(&mut self, outcome: &Outcome) -> io::Result<()> {
-        if !self.stays {
+    async fn finished(&mut self, outcome: &Outcome) -> io::Result<()> {
+        if !self.keep_serving {
             return Ok(());
         }
         let how =
@@ -113,22 +113,22 @@ impl Audience for Screen {
 }
 
 /// `02:06:01  maint n1   Cordoning: ...`, the rest of a long sentence below its beginning.
-fn shown(line: &Line, paint: Paint) -> String {
-    let who = match line.voice {
-        Voice::Story => String::new(),
-        Voice::Maint => format!("maint {}", line.about),
-        Voice::Kured => format!("kured {}", line.about),
-        Voice::Message => "message".to_owned(),
+fn format_line(line: &Line, style: Style) -> String {
+    let who = match line.source {
+        LineSource::Narrator => String::new(),
+        LineSource::Maint => format!("maint {}", line.label),
+        LineSource::Kured => format!("kured {}", line.label),
+        LineSource::Notification => "message".to_owned(),
     };
     let mut text = String::new();
     let mut head = format!("{}  {who:<10}", line.at.strftime("%H:%M:%S"));
     for sentence in line.text.lines() {
-        for part in wrapped(&tame(sentence), COLUMNS - MARGIN) {
-            let painted = match status(line) {
-                Some(status) => paint.status(status, &part),
+        for part in wrapped(&sanitize(sentence), COLUMNS - MARGIN) {
+            let styled = match status(line) {
+                Some(status) => style.status(status, &part),
                 None => part,
             };
-            let _ = writeln!(text, "{head:<MARGIN$}{painted}");
+            let _ = writeln!(text, "{head:<MARGIN$}{styled}");
             head.clear();
         }
     }
@@ -137,17 +137,17 @@ fn shown(line: &Line, paint: Paint) -> String {
 
 /// How a line is coloured.
 fn status(line: &Line) -> Option<Status> {
-    match line.voice {
-        Voice::Story => Some(Status::NotApplicable),
-        Voice::Kured => None,
-        Voice::Message => match line.about.as_str() {
+    match line.source {
+        LineSource::Narrator => Some(Status::NotApplicable),
+        LineSource::Kured => None,
+        LineSource::Notification => match line.label.as_str() {
             "critical" => Some(Status::Block),
             "warning" => Some(Status::Warn),
             _ => None,
         },
-        Voice::Maint if line.text.starts_with("Succeeded") => Some(Status::Pass),
-        Voice::Maint if line.text.starts_with("Held") || line.text.starts_with("Failed") => Some(Status::Block),
-        Voice::Maint => None,
+        LineSource::Maint if line.text.starts_with("Succeeded") => Some(Status::Pass),
+        LineSource::Maint if line.text.starts_with("Held") || line.text.starts_with("Failed") => Some(Status::Block),
+        LineSource::Maint => None,
     }
 }
 
@@ -162,19 +162,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_sentence_goes_on_below_its_beginning() {
+    fn indents_continuation_lines() {
         let at = "2026-11-30T02:06:01Z".parse().expect("a time");
         let text = format!("{} end\n- second \u{1b}[2J", "word ".repeat(18).trim_end());
-        let line = Line { at, voice: Voice::Message, about: "critical".into(), text };
+        let line = Line { at, source: LineSource::Notification, label: "critical".into(), text };
         let words = ["word"; 18].join(" ");
-        let wanted = format!("02:06:01  message   {words}\n{0}end\n{0}- second \\u{{1b}}[2J\n", " ".repeat(MARGIN));
-        assert_eq!(shown(&line, Paint::PLAIN), wanted);
-        let red = shown(&line, Paint { colour: true, ..Paint::PLAIN });
+        let expected = format!("02:06:01  message   {words}\n{0}end\n{0}- second \\u{{1b}}[2J\n", " ".repeat(MARGIN));
+        assert_eq!(format_line(&line, Style::PLAIN), expected);
+        let red = format_line(&line, Style { color: true, ..Style::PLAIN });
         assert!(red.starts_with("02:06:01  message   \u{1b}[1;31mword"), "{red:?}");
     }
 
     #[test]
-    fn a_word_that_is_too_long_stands_alone() {
+    fn does_not_split_long_words() {
         assert_eq!(wrapped("a bcdefgh i j", 4), ["a", "bcdefgh", "i j"]);
         assert_eq!(wrapped("", 4), [""]);
     }

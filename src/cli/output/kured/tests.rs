@@ -1,12 +1,12 @@
 //! What is told of kured at each step of a run by it.
 
 use maint_core::api::Time;
-use maint_core::api::record::{Closing, FindingRecord, Intent, Sentinel};
+use maint_core::api::record::{FindingRecord, Intent, Sentinel, WithdrawnGrant};
 use maint_core::report::Follow;
 
 use super::*;
 use crate::cli::output::testing::{at, record};
-use crate::cli::output::{Paint, story};
+use crate::cli::output::{Style, details};
 
 fn text(time: &str) -> Time {
     format!("2026-11-30T{time}Z").as_str().into()
@@ -32,7 +32,7 @@ fn closing(taken: bool, used: bool) -> impl FnOnce(&mut MaintenanceStatus, &mut 
     move |status, kured| {
         status.message = "closes what kured was granted".into();
         let taken_at = taken.then(|| text("01:21:40"));
-        kured.closing = Some(Closing { taken_at, epoch: 2, pod: "p/0".into(), used });
+        kured.closing = Some(WithdrawnGrant { taken_at, epoch: 2, pod: "p/0".into(), used });
     }
 }
 
@@ -52,7 +52,7 @@ fn sentinel(_: &mut MaintenanceStatus, kured: &mut KuredRecord) {
 }
 
 #[test]
-fn the_line_below_tells_what_kured_is_waited_for_and_how_long_at_most() {
+fn live_line_shows_the_kured_wait_and_its_limit() {
     let follow = Follow::from_start(at("01:00:00"));
     let mut unknown = by_kured("Acting", |_, kured| kured.period_seconds = 0);
     let rows = vec![
@@ -70,8 +70,8 @@ fn the_line_below_tells_what_kured_is_waited_for_and_how_long_at_most() {
         ),
         ("draining", by_kured("Draining", |_, _| {}), "Draining"),
     ];
-    for (row, run, wanted) in rows {
-        assert_eq!(follow.live(&run, at("01:20:45")), format!("+00:20:45 {wanted}"), "{row}");
+    for (row, run, expected) in rows {
+        assert_eq!(follow.live(&run, at("01:20:45")), format!("+00:20:45 {expected}"), "{row}");
     }
     assert_eq!(
         follow.live(&by_kured("Acting", granted), at("01:22:30")),
@@ -82,7 +82,7 @@ fn the_line_below_tells_what_kured_is_waited_for_and_how_long_at_most() {
 }
 
 #[test]
-fn each_thing_that_is_waited_for_is_news_once() {
+fn each_wait_is_printed_once() {
     let mut follow = Follow::from_start(at("01:00:00"));
     let steps = vec![
         (by_kured("Draining", |_, _| {}), vec![]),
@@ -96,14 +96,14 @@ fn each_thing_that_is_waited_for_is_news_once() {
         (by_kured("BackingOut", closing(true, false)), vec!["+00:20:45 BackingOut: closes what kured was granted"]),
         (by_kured("BackingOut", closing(true, false)), vec![]),
     ];
-    for (index, (run, wanted)) in steps.into_iter().enumerate() {
-        assert_eq!(follow.news(&run, at("01:20:45")), wanted, "step {index}");
+    for (index, (run, expected)) in steps.into_iter().enumerate() {
+        assert_eq!(follow.new_lines(&run, at("01:20:45")), expected, "step {index}");
     }
 }
 
 /// The section of a story, and what it needs.
-fn shown(run: &Maintenance) -> (String, String) {
-    let story = story(run, Paint::PLAIN, at("01:22:00"));
+fn sections(run: &Maintenance) -> (String, String) {
+    let story = details(run, Style::PLAIN, at("01:22:00"));
     let part = |title: &str| {
         let from = story.split_once(&format!("\n{title}\n")).map_or("", |(_, rest)| rest);
         from.split("\n\n").next().unwrap_or_default().trim_end().to_owned()
@@ -112,14 +112,14 @@ fn shown(run: &Maintenance) -> (String, String) {
 }
 
 #[test]
-fn the_story_tells_question_grant_lock_and_what_is_awaited() {
-    let mut asked = by_kured("Acting", granted);
+fn details_show_query_grant_lock_and_next_step() {
+    let mut queried = by_kured("Acting", granted);
     let note = r#"{"at":"2026-11-30T01:20:58Z","answer":"no: granted to nobody yet","epoch":1,"source":"kured"}"#;
-    asked.metadata.annotations = Some([("maint.dev/asked".to_owned(), note.to_owned())].into());
+    queried.metadata.annotations = Some([("maint.dev/asked".to_owned(), note.to_owned())].into());
     let rows = [
         (
             "granted",
-            asked,
+            queried,
             "  asked    2026-11-30T01:20:58Z, answered `no: granted to nobody yet`
   looks    every 60 s
   grant    since 2026-11-30T01:21:00Z for boot b1, valid until 2026-11-30T01:21:30Z
@@ -148,10 +148,10 @@ fn the_story_tells_question_grant_lock_and_what_is_awaited() {
   sentinel  /var/run/reboot-required, put on the node at 2026-11-30T01:20:40Z; being taken away",
         ),
     ];
-    for (row, run, wanted) in rows {
-        assert_eq!(shown(&run).0, wanted, "{row}");
+    for (row, run, expected) in rows {
+        assert_eq!(sections(&run).0, expected, "{row}");
     }
-    let (kured, needs) = shown(&by_kured("Failed", closing(true, false)));
+    let (kured, needs) = sections(&by_kured("Failed", closing(true, false)));
     assert_eq!(
         kured,
         "  looks    every 60 s
@@ -163,12 +163,12 @@ fn the_story_tells_question_grant_lock_and_what_is_awaited() {
 }
 
 #[test]
-fn a_hold_of_the_lock_is_told_as_given_back_only_when_the_record_let_go() {
+fn lock_is_shown_as_released_only_after_the_finalizer_is_removed() {
     let held = |phase: &str, finalizers: Option<Vec<String>>| {
         let mut run = by_kured(phase, |_, kured| kured.held_since = Some(text("01:20:10")));
         run.spec.action = "pod".into();
         run.metadata.finalizers = finalizers;
-        shown(&run).0
+        sections(&run).0
     };
     let mine = || Some(vec!["maint.dev/put-back".to_owned()]);
     assert!(held("Draining", mine()).contains("ours since 2026-11-30T01:20:10Z"));

@@ -14,12 +14,12 @@ fn server(name: &str, readiness: Readiness) -> ApiServer {
     ApiServer { name: name.to_owned(), node: Some(name.to_owned()), address, readiness }
 }
 
-fn matrix(servers: &[&str], nodes: &[&str], bent: &[(&str, &str, CellVerdict, &str)]) -> Matrix {
+fn matrix(servers: &[&str], nodes: &[&str], faults: &[(&str, &str, CellVerdict, &str)]) -> Matrix {
     let mut cells = Vec::new();
     for server in servers {
         for node in nodes {
-            let bend = bent.iter().find(|bend| bend.0 == *server && bend.1 == *node);
-            let (verdict, detail) = bend.map_or((CellVerdict::Green, "whole"), |bend| (bend.2, bend.3));
+            let fault = faults.iter().find(|fault| fault.0 == *server && fault.1 == *node);
+            let (verdict, detail) = fault.map_or((CellVerdict::Green, "whole"), |fault| (fault.2, fault.3));
             cells.push(Cell {
                 server: (*server).to_owned(),
                 node: (*node).to_owned(),
@@ -65,9 +65,9 @@ fn ready() -> Vec<ApiServer> {
 }
 
 #[test]
-fn a_whole_matrix_says_so_first() {
-    let text = text(&report(ready(), matrix(&THREE, &THREE, &[])), Style::default());
-    let wanted = "\
+fn healthy_matrix_starts_with_the_verdict() {
+    let text = text(&report(ready(), matrix(&THREE, &THREE, &[])), MatrixStyle::default());
+    let expected = "\
 WHOLE 9 of 9 paths whole
 3 API servers x 3 nodes, swept 2026-03-01T02:00:00Z, fresh connections, context k3s (https://10.0.0.1:6443/)
 
@@ -77,18 +77,18 @@ n2             √        (√)        √
 n3             √         √        (√)
 √ whole  × broken  ! kubelet unhealthy  ↓ API server does not answer  ? unknown  · not asked  ( ) its own node
 ";
-    assert_eq!(text, wanted);
+    assert_eq!(text, expected);
 }
 
 #[test]
-fn a_broken_pair_is_named_with_its_answer_and_nothing_is_restarted() {
-    let bent = [
+fn broken_path_is_listed_with_its_response() {
+    let faults = [
         ("n1", "n2", CellVerdict::Unknown, "forbidden"),
         ("n1", "n3", CellVerdict::Broken, "no tunnel\u{1b}[2J from this API server"),
     ];
-    let report = report(ready(), matrix(&THREE, &THREE, &bent));
+    let report = report(ready(), matrix(&THREE, &THREE, &faults));
     assert_eq!((report.verdict, report.verdict.exit_code()), (MatrixVerdict::Broken, 3));
-    let wanted = "\
+    let expected = "\
 BROKEN 7 of 9 paths whole, 1 broken, 1 unknown
 3 API servers x 3 nodes, swept 2026-03-01T02:00:00Z, fresh connections, context k3s (https://10.0.0.1:6443/)
 
@@ -106,20 +106,20 @@ API server n1 does not reach the kubelet of node n3 by a fresh connection
 nothing is restarted: maint only reports, a person decides
 next: maint explain KubeletUnreachable
 ";
-    assert_eq!(text(&report, Style { ascii: true, colour: false }), wanted);
+    assert_eq!(text(&report, MatrixStyle { ascii: true, color: false }), expected);
 }
 
 #[test]
-fn the_worst_is_the_verdict() {
+fn verdict_is_the_worst_result() {
     use CellVerdict::{Broken, ServerDown, Unhealthy, Unknown};
     let cell = |verdict| matrix(&["n1"], &THREE, &[("n1", "n3", verdict, "x")]);
     let one = |readiness| vec![server("n1", readiness)];
-    let whole = || matrix(&["n1"], &THREE, &[]);
+    let healthy = || matrix(&["n1"], &THREE, &[]);
     let unsure = Readiness::Unknown { detail: "HTTP 403".to_owned() };
     let away = Readiness::Unreachable { detail: "refused".to_owned() };
-    let sick = Readiness::NotReady { failing: vec!["etcd".to_owned()] };
+    let not_ready = Readiness::NotReady { failing: vec!["etcd".to_owned()] };
     let rows = [
-        ("whole", one(Readiness::Ready), whole(), MatrixVerdict::Whole, "WHOLE"),
+        ("whole", one(Readiness::Ready), healthy(), MatrixVerdict::Healthy, "WHOLE"),
         ("broken", one(Readiness::Ready), cell(Broken), MatrixVerdict::Broken, "explain KubeletUnreachable"),
         ("unhealthy", one(Readiness::Ready), cell(Unhealthy), MatrixVerdict::Broken, "explain KubeletUnhealthy"),
         (
@@ -129,12 +129,12 @@ fn the_worst_is_the_verdict() {
             MatrixVerdict::Broken,
             "× API server n1 (10.0.0.1:6443) does not answer: refused",
         ),
-        ("not ready", one(sick), whole(), MatrixVerdict::Broken, "is not ready: etcd"),
+        ("not ready", one(not_ready), healthy(), MatrixVerdict::Broken, "is not ready: etcd"),
         ("unknown cell", one(Readiness::Ready), cell(Unknown), MatrixVerdict::Unknown, "explain KubeletPathUnknown"),
         (
             "unknown server",
             one(unsure),
-            whole(),
+            healthy(),
             MatrixVerdict::Unknown,
             "? API server n1 (10.0.0.1:6443) not known: HTTP 403",
         ),
@@ -149,7 +149,7 @@ fn the_worst_is_the_verdict() {
     for (row, servers, matrix, verdict, part) in rows {
         let report = report(servers, matrix);
         assert_eq!(report.verdict, verdict, "{row}");
-        let text = text(&report, Style::default());
+        let text = text(&report, MatrixStyle::default());
         assert!(text.contains(part), "{row}: {text}");
         if let Some((_, reason)) = text.split_once("maint explain ") {
             assert!(reason.trim().parse::<Reason>().is_ok(), "{row}: no such reason: {reason}");
@@ -158,7 +158,7 @@ fn the_worst_is_the_verdict() {
 }
 
 #[test]
-fn what_could_not_be_read_is_unknown() {
+fn unreadable_input_is_unknown() {
     let failed =
         Observation::Failed { kind: FailureKind::Forbidden, detail: "nodes could not be read".to_owned(), at: at() };
     let matrix =
@@ -166,18 +166,18 @@ fn what_could_not_be_read_is_unknown() {
     let report = MatrixReport::new(&sweeps(&failed, &matrix), source(), at());
     assert_eq!((report.verdict, report.verdict.exit_code()), (MatrixVerdict::Unknown, 4));
     assert_eq!(report.problems, ["forbidden: nodes could not be read"], "said once");
-    let text = text(&report, Style::default());
+    let text = text(&report, MatrixStyle::default());
     assert!(text.starts_with("UNKNOWN 0 of 0 paths whole\n"), "{text}");
     let report = MatrixReport::new(&sweeps(&Observation::NotAsked, &Observation::NotAsked), source(), at());
     assert_eq!(report.verdict, MatrixVerdict::Unknown);
 }
 
 #[test]
-fn a_wide_matrix_lists_only_what_is_not_whole() {
+fn wide_matrix_lists_only_failed_nodes() {
     let names: Vec<String> = (0..1_000).map(|index| format!("node-{index:04}")).collect();
     let nodes: Vec<&str> = names.iter().map(String::as_str).collect();
-    let bent = [("n1", "node-0007", CellVerdict::Broken, "no tunnel")];
-    let text = text(&report(ready(), matrix(&THREE, &nodes, &bent)), Style::default());
+    let faults = [("n1", "node-0007", CellVerdict::Broken, "no tunnel")];
+    let text = text(&report(ready(), matrix(&THREE, &nodes, &faults)), MatrixStyle::default());
     let part = "\
 node          n1        n2        n3
 node-0007     ×         √         √
@@ -200,21 +200,21 @@ fn the_json_has_kind_and_names() {
 
 #[test]
 fn every_sweep_counts() {
-    let bent = [("n1", "n3", CellVerdict::Broken, "code 502: 502 Bad Gateway")];
-    let (whole, cut) = (|| matrix(&THREE, &THREE, &[]), || matrix(&THREE, &THREE, &bent));
+    let faults = [("n1", "n3", CellVerdict::Broken, "code 502: 502 Bad Gateway")];
+    let (healthy, cut) = (|| matrix(&THREE, &THREE, &[]), || matrix(&THREE, &THREE, &faults));
     let rows = [
-        ("all whole", vec![whole(), whole()], whole(), MatrixVerdict::Whole, Shape::Whole, false),
-        ("it broke", vec![whole(), whole()], cut(), MatrixVerdict::Broken, Shape::Pair, false),
-        ("it healed", vec![cut(), whole()], whole(), MatrixVerdict::Broken, Shape::Healed, false),
-        ("it comes and goes", vec![whole(), cut()], whole(), MatrixVerdict::Broken, Shape::Flapping, true),
-        ("it comes and goes, red now", vec![cut(), whole()], cut(), MatrixVerdict::Broken, Shape::Pair, true),
+        ("all whole", vec![healthy(), healthy()], healthy(), MatrixVerdict::Healthy, Shape::Healthy, false),
+        ("it broke", vec![healthy(), healthy()], cut(), MatrixVerdict::Broken, Shape::Pair, false),
+        ("it healed", vec![cut(), healthy()], healthy(), MatrixVerdict::Broken, Shape::Healed, false),
+        ("it comes and goes", vec![healthy(), cut()], healthy(), MatrixVerdict::Broken, Shape::Flapping, true),
+        ("it comes and goes, red now", vec![cut(), healthy()], cut(), MatrixVerdict::Broken, Shape::Pair, true),
     ];
     for (row, earlier, last, verdict, shape, flapping) in rows {
         let (servers, last) = (known(ready()), known(last));
         let report = MatrixReport::new(&Sweeps { earlier: &earlier, ..sweeps(&servers, &last) }, source(), at());
         assert_eq!((report.verdict, report.shape, report.sweeps), (verdict, shape, 3), "{row}: {report:?}");
         assert_eq!(report.suspects.iter().any(|suspect| suspect.flapping), flapping, "{row}");
-        let text = text(&report, Style::default());
+        let text = text(&report, MatrixStyle::default());
         assert!(text.contains(", 3 sweeps, fresh connections, "), "{row}: {text}");
         assert_eq!(
             text.contains("maint explain KubeletUnreachable"),
@@ -225,8 +225,8 @@ fn every_sweep_counts() {
 }
 
 #[test]
-fn an_earlier_sweep_that_proved_nothing_counts_too() {
-    let whole = || report(ready(), matrix(&THREE, &THREE, &[]));
+fn inconclusive_earlier_sweep_counts() {
+    let healthy = || report(ready(), matrix(&THREE, &THREE, &[]));
     let unknown = report(ready(), matrix(&THREE, &THREE, &[("n1", "n3", CellVerdict::Unknown, "throttled")]));
     let unread = Observation::Failed { kind: FailureKind::Timeout, detail: "no answer".to_owned(), at: at() };
     let unread = MatrixReport::new(&sweeps(&known(ready()), &unread), source(), at());
@@ -234,56 +234,61 @@ fn an_earlier_sweep_that_proved_nothing_counts_too() {
     servers[1].readiness = Readiness::NotReady { failing: vec!["etcd".to_owned()] };
     let not_ready = report(servers, matrix(&THREE, &THREE, &[]));
     let rows = [
-        ("whole", vec![Past::from(&whole())], MatrixVerdict::Whole, ""),
-        ("none", vec![], MatrixVerdict::Whole, ""),
-        ("unknown", vec![Past::from(&unknown)], MatrixVerdict::Unknown, "unknown: 1 of 9 pairs could not be judged"),
-        ("not swept", vec![Past::from(&unread)], MatrixVerdict::Unknown, "unknown: timeout: no answer"),
+        ("whole", vec![EarlierSweep::from(&healthy())], MatrixVerdict::Healthy, ""),
+        ("none", vec![], MatrixVerdict::Healthy, ""),
+        (
+            "unknown",
+            vec![EarlierSweep::from(&unknown)],
+            MatrixVerdict::Unknown,
+            "unknown: 1 of 9 pairs could not be judged",
+        ),
+        ("not swept", vec![EarlierSweep::from(&unread)], MatrixVerdict::Unknown, "unknown: timeout: no answer"),
         (
             "a server was not ready, and broken wins",
-            vec![Past::from(&unknown), Past::from(&not_ready), Past::from(&whole())],
+            vec![EarlierSweep::from(&unknown), EarlierSweep::from(&not_ready), EarlierSweep::from(&healthy())],
             MatrixVerdict::Broken,
             "broken: API server n2 was not ready",
         ),
     ];
     for (row, past, verdict, part) in rows {
-        let report = whole().counting(&past);
+        let report = healthy().with_earlier_sweeps(&past);
         assert_eq!(report.verdict, verdict, "{row}");
-        let text = text(&report, Style::default());
-        assert_eq!(text.contains("? an earlier sweep was "), verdict != MatrixVerdict::Whole, "{row}: {text}");
+        let text = text(&report, MatrixStyle::default());
+        assert_eq!(text.contains("? an earlier sweep was "), verdict != MatrixVerdict::Healthy, "{row}: {text}");
         assert!(text.contains(part), "{row}: {text}");
     }
 }
 
 #[test]
-fn of_one_node_its_row_and_its_column_are_judged() {
+fn node_filter_selects_its_row_and_column() {
     let rows = [
         ("its own pair", "n3", ("n1", "n3"), MatrixVerdict::Broken),
         ("its own server", "n1", ("n1", "n3"), MatrixVerdict::Broken),
-        ("another pair", "n2", ("n1", "n3"), MatrixVerdict::Whole),
+        ("another pair", "n2", ("n1", "n3"), MatrixVerdict::Healthy),
     ];
     for (row, node, (server, to), verdict) in rows {
-        let bent = [(server, to, CellVerdict::Broken, "x")];
-        let (servers, matrix) = (known(ready()), known(matrix(&THREE, &THREE, &bent)));
-        let asked = Sweeps { only: Some(node), ..sweeps(&servers, &matrix) };
-        let report = MatrixReport::new(&asked, source(), at());
+        let faults = [(server, to, CellVerdict::Broken, "x")];
+        let (servers, matrix) = (known(ready()), known(matrix(&THREE, &THREE, &faults)));
+        let input = Sweeps { only: Some(node), ..sweeps(&servers, &matrix) };
+        let report = MatrixReport::new(&input, source(), at());
         assert_eq!((report.verdict, report.cells.len(), report.counts.not_asked), (verdict, 5, 0), "{row}: {report:?}");
-        assert!(text(&report, Style::default()).contains(&format!("only pairs of {node}, ")), "{row}");
+        assert!(text(&report, MatrixStyle::default()).contains(&format!("only pairs of {node}, ")), "{row}");
     }
 }
 
 #[test]
-fn the_last_green_sweep_and_readiness_are_told() {
-    let bent = THREE.map(|server| (server, "n3", CellVerdict::Broken, "code 502"));
-    let (servers, matrix) = (known(ready()), known(matrix(&THREE, &THREE, &bent)));
-    let green = GreenMatrix {
+fn last_passed_sweep_and_shape_are_reported() {
+    let faults = THREE.map(|server| (server, "n3", CellVerdict::Broken, "code 502"));
+    let (servers, matrix) = (known(ready()), known(matrix(&THREE, &THREE, &faults)));
+    let green = HealthyMatrix {
         at: "2026-02-28T23:00:00Z".parse().expect("a time"),
         servers: 3,
         nodes: 3,
         line: "9/9".to_owned(),
     };
-    let asked = Sweeps { last_green: Some(&green), ..sweeps(&servers, &matrix) };
-    let report = MatrixReport::new(&asked, source(), at());
-    let text = text(&report, Style::default());
+    let input = Sweeps { last_green: Some(&green), ..sweeps(&servers, &matrix) };
+    let report = MatrixReport::new(&input, source(), at());
+    let text = text(&report, MatrixStyle::default());
     assert!(text.contains("\nthe service saw all of it green last at 2026-02-28T23:00:00Z (9/9)\n"), "{text}");
     let json = serde_json::to_value(&report).expect("JSON");
     assert_eq!((json["shape"].as_str(), json["suspects"][0]["shape"].as_str()), (Some("column"), Some("column")));
@@ -295,21 +300,21 @@ fn the_last_green_sweep_and_readiness_are_told() {
 }
 
 #[test]
-fn what_changed_between_two_sweeps() {
-    let bent = [("n1", "n3", CellVerdict::Broken, "cut")];
-    let whole = report(ready(), matrix(&THREE, &THREE, &[]));
+fn changes_between_two_sweeps() {
+    let faults = [("n1", "n3", CellVerdict::Broken, "cut")];
+    let healthy = report(ready(), matrix(&THREE, &THREE, &[]));
     let mut servers = ready();
     servers[1].readiness = Readiness::Unreachable { detail: "refused".to_owned() };
-    let broken = report(servers, matrix(&THREE, &THREE, &bent));
+    let broken = report(servers, matrix(&THREE, &THREE, &faults));
     assert_eq!(
-        changes(&whole, &broken),
+        changes(&healthy, &broken),
         ["n1 -> n3 was green, is broken: cut", "API server n2 was ready, is not answering"]
     );
-    assert!(changes(&whole, &whole).is_empty());
+    assert!(changes(&healthy, &healthy).is_empty());
 }
 
 #[test]
-fn what_green_does_not_prove_is_said() {
+fn caveats_are_printed() {
     let outside = |name| ApiServer { node: None, ..server(name, Readiness::Ready) };
     let rows = [
         (vec![server("n1", Readiness::Ready)], Probe::NodeProxy, None),
@@ -317,21 +322,21 @@ fn what_green_does_not_prove_is_said() {
         (vec![outside("n1")], Probe::NodeProxy, Some("the control plane has a single address, 10.0.0.1")),
         (vec![outside("n1"), outside("n2")], Probe::NodeProxy, Some("no address of the control plane is a node's")),
     ];
-    for (servers, probe, said) in rows {
-        let text = text(&report(servers, Matrix { probe, ..matrix(&["n1"], &["w1"], &[]) }), Style::default());
-        assert_eq!(text.lines().find_map(|line| line.strip_prefix("note: ")?.split(':').next()), said, "{text}");
+    for (servers, probe, printed) in rows {
+        let text = text(&report(servers, Matrix { probe, ..matrix(&["n1"], &["w1"], &[]) }), MatrixStyle::default());
+        assert_eq!(text.lines().find_map(|line| line.strip_prefix("note: ")?.split(':').next()), printed, "{text}");
     }
 }
 
 #[test]
-fn a_watch_names_what_comes_and_goes_and_ends_as_its_last_sweep() {
-    let whole = matrix(&["n1"], &["n2"], &[]);
+fn watch_reports_flapping_with_the_last_verdict() {
+    let healthy = matrix(&["n1"], &["n2"], &[]);
     let cut = matrix(&["n1"], &["n2"], &[("n1", "n2", CellVerdict::Broken, "cut")]);
-    let (servers, last) = (known(vec![server("n1", Readiness::Ready)]), known(whole.clone()));
+    let (servers, last) = (known(vec![server("n1", Readiness::Ready)]), known(healthy.clone()));
     let after = |earlier: &[Matrix]| MatrixReport::new(&Sweeps { earlier, ..sweeps(&servers, &last) }, source(), at());
-    for (earlier, flaps) in [(vec![cut.clone()], false), (vec![whole, cut], true)] {
+    for (earlier, flaps) in [(vec![cut.clone()], false), (vec![healthy, cut], true)] {
         let report = after(&[]).with_flapping_of(after(&earlier));
-        let said = text(&report, Style::default()).contains("pairs come and go: n1 to n2");
-        assert_eq!((report.verdict, said), (MatrixVerdict::Whole, flaps));
+        let printed = text(&report, MatrixStyle::default()).contains("pairs come and go: n1 to n2");
+        assert_eq!((report.verdict, printed), (MatrixVerdict::Healthy, flaps));
     }
 }

@@ -5,43 +5,43 @@ use std::fmt::Write as _;
 
 use maint_core::api::{Reason, Status};
 use maint_core::matrix::{ApiServer, Cell, CellVerdict, Probe, Readiness};
-use maint_core::text::tame;
+use maint_core::text::sanitize;
 use unicode_width::UnicodeWidthStr as _;
 
-use super::{CellCounts, MatrixReport, MatrixVerdict, PAIR_LINES};
+use super::{CellCounts, MAX_PATH_LINES, MatrixReport, MatrixVerdict};
 use crate::cli::output;
 
 /// How the text is written.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-pub struct Style {
+pub struct MatrixStyle {
     /// Only ASCII marks.
     pub ascii: bool,
     /// Colours.
-    pub colour: bool,
+    pub color: bool,
 }
 
 /// Widest table that has nodes as columns, in characters; a wider one lists only the nodes that are not whole.
 const TABLE_WIDTH: usize = 100;
 /// The text of the report.
 #[must_use]
-pub fn text(report: &MatrixReport, style: Style) -> String {
-    let view = View { report, style };
+pub fn text(report: &MatrixReport, style: MatrixStyle) -> String {
+    let view = MatrixRenderer { report, style };
     let mut text = String::new();
     view.headline(&mut text);
     view.table(&mut text);
     view.servers(&mut text);
-    view.pairs(&mut text);
+    view.failed_paths(&mut text);
     view.advice(&mut text);
     text
 }
 
-struct View<'a> {
+struct MatrixRenderer<'a> {
     report: &'a MatrixReport,
-    style: Style,
+    style: MatrixStyle,
 }
 
-impl View<'_> {
-    fn paint(&self, verdict: Option<CellVerdict>, text: &str) -> String {
+impl MatrixRenderer<'_> {
+    fn colorize(&self, verdict: Option<CellVerdict>, text: &str) -> String {
         let status = match verdict {
             Some(CellVerdict::Green) => Status::Pass,
             Some(CellVerdict::Broken | CellVerdict::ServerDown) => Status::Block,
@@ -49,7 +49,7 @@ impl View<'_> {
             Some(CellVerdict::Unknown) => Status::Unknown,
             None => Status::NotApplicable,
         };
-        output::Paint { colour: self.style.colour, ..output::Paint::PLAIN }.status(status, text)
+        output::Style { color: self.style.color, ..output::Style::PLAIN }.status(status, text)
     }
 
     /// The mark of a cell; the diagonal is in brackets, since k3s reaches its own kubelet without a tunnel.
@@ -70,8 +70,8 @@ impl View<'_> {
     fn headline(&self, text: &mut String) {
         let report = self.report;
         let CellCounts { green, broken, unhealthy, server_down, unknown, not_asked } = report.counts;
-        let (painted, word) = match report.verdict {
-            MatrixVerdict::Whole => (CellVerdict::Green, "WHOLE"),
+        let (colored, word) = match report.verdict {
+            MatrixVerdict::Healthy => (CellVerdict::Green, "WHOLE"),
             MatrixVerdict::Broken => (CellVerdict::Broken, "BROKEN"),
             MatrixVerdict::Unknown => (CellVerdict::Unknown, "UNKNOWN"),
         };
@@ -87,9 +87,9 @@ impl View<'_> {
                 parts.push(format!("{number} {what}"));
             }
         }
-        line(text, &format!("{} {}", self.paint(Some(painted), word), parts.join(", ")));
+        line(text, &format!("{} {}", self.colorize(Some(colored), word), parts.join(", ")));
         let (rows, columns) = (report.api_servers.len(), report.nodes.len());
-        let only = report.node.as_ref().map(|node| format!("only pairs of {}, ", tame(node))).unwrap_or_default();
+        let only = report.node.as_ref().map(|node| format!("only pairs of {}, ", sanitize(node))).unwrap_or_default();
         let only = if report.sweeps > 1 { format!("{only}{} sweeps, ", report.sweeps) } else { only };
         let how = if report.probe == Some(Probe::PodLog) { "logs of pods" } else { "fresh connections" };
         let swept = report.swept_at.map(|at| format!(", swept {}", at.strftime("%Y-%m-%dT%H:%M:%SZ")));
@@ -98,14 +98,14 @@ impl View<'_> {
             &format!(
                 "{rows} API servers x {columns} nodes{}, {only}{how}, {}",
                 swept.unwrap_or_default(),
-                tame(&report.source)
+                sanitize(&report.source)
             ),
         );
         for caveat in &report.caveats {
-            line(text, &self.paint(Some(CellVerdict::Unhealthy), &format!("note: {}", tame(caveat))));
+            line(text, &self.colorize(Some(CellVerdict::Unhealthy), &format!("note: {}", sanitize(caveat))));
         }
         for problem in &report.problems {
-            line(text, &self.paint(Some(CellVerdict::Unknown), &format!("? {}", tame(problem))));
+            line(text, &self.colorize(Some(CellVerdict::Unknown), &format!("? {}", sanitize(problem))));
         }
     }
 
@@ -126,18 +126,19 @@ impl View<'_> {
         if width <= TABLE_WIDTH {
             self.grid(text, "API server", &servers, &nodes, |server, node| self.cell(server, node));
         } else {
-            let red: BTreeSet<&str> = report
+            let failing: BTreeSet<&str> = report
                 .cells
                 .iter()
                 .filter(|cell| cell.verdict != CellVerdict::Green)
                 .map(|cell| cell.node.as_str())
                 .collect();
-            let shown: Vec<&str> = nodes.iter().copied().filter(|node| red.contains(node)).take(PAIR_LINES).collect();
+            let shown: Vec<&str> =
+                nodes.iter().copied().filter(|node| failing.contains(node)).take(MAX_PATH_LINES).collect();
             if !shown.is_empty() {
                 self.grid(text, "node", &shown, &servers, |node, server| self.cell(server, node));
             }
             let rest = nodes.len() - shown.len();
-            let more = red.len() - shown.len();
+            let more = failing.len() - shown.len();
             let more =
                 if more > 0 { format!(", {more} of them not whole (all are in -o json)") } else { String::new() };
             line(text, &format!("{rest} other nodes not shown{more}"));
@@ -147,7 +148,7 @@ impl View<'_> {
         } else {
             "√ whole  × broken  ! kubelet unhealthy  ↓ API server does not answer  ? unknown  · not asked  ( ) its own node"
         };
-        line(text, &self.paint(None, marks));
+        line(text, &self.colorize(None, marks));
     }
 
     fn grid<'c>(
@@ -161,19 +162,19 @@ impl View<'_> {
         let first = rows.iter().map(|row| row.width()).max().unwrap_or(0).max(corner.width());
         let mut head = format!("{corner:first$}");
         for column in columns {
-            let _ = write!(head, "  {:^width$}", tame(column), width = column.width().max(8));
+            let _ = write!(head, "  {:^width$}", sanitize(column), width = column.width().max(8));
         }
         line(text, head.trim_end());
         for row in rows {
-            let mut cells = format!("{:first$}", tame(row));
+            let mut cells = format!("{:first$}", sanitize(row));
             for column in columns {
                 let width = column.width().max(8);
                 let found = cell(row, column);
                 let mark = self.mark(found);
                 let left = width.saturating_sub(mark.width()) / 2;
                 let right = width.saturating_sub(mark.width()) - left;
-                let painted = self.paint(found.map(|cell| cell.verdict), &mark);
-                let _ = write!(cells, "  {}{painted}{}", " ".repeat(left), " ".repeat(right));
+                let colored = self.colorize(found.map(|cell| cell.verdict), &mark);
+                let _ = write!(cells, "  {}{colored}{}", " ".repeat(left), " ".repeat(right));
             }
             line(text, cells.trim_end());
         }
@@ -198,13 +199,13 @@ impl View<'_> {
             let at = if server.address.is_empty() { String::new() } else { format!(" ({})", server.address) };
             let mark = if verdict == CellVerdict::Unknown { "?" } else { "×" };
             let mark = if self.style.ascii && verdict != CellVerdict::Unknown { "DOWN" } else { mark };
-            let words = tame(&format!("API server {}{at} {detail}", server.name));
-            line(text, &format!("{} {words}", self.paint(Some(verdict), mark)));
+            let message = sanitize(&format!("API server {}{at} {detail}", server.name));
+            line(text, &format!("{} {message}", self.colorize(Some(verdict), mark)));
         }
     }
 
     /// Every pair that is not whole, the proven bad ones first. Rows of a server that is down are said once, above.
-    fn pairs(&self, text: &mut String) {
+    fn failed_paths(&self, text: &mut String) {
         let mut bad: Vec<&Cell> = self
             .report
             .cells
@@ -219,27 +220,28 @@ impl View<'_> {
         if !bad.is_empty() {
             line(text, "");
         }
-        for cell in bad.iter().take(PAIR_LINES) {
-            let mark = self.paint(Some(cell.verdict), &self.mark(Some(cell)));
-            let words = tame(&format!("{} -> {}: {} [{} ms]", cell.server, cell.node, cell.detail, cell.milliseconds));
-            line(text, &format!("{mark} {words}"));
+        for cell in bad.iter().take(MAX_PATH_LINES) {
+            let mark = self.colorize(Some(cell.verdict), &self.mark(Some(cell)));
+            let message =
+                sanitize(&format!("{} -> {}: {} [{} ms]", cell.server, cell.node, cell.detail, cell.milliseconds));
+            line(text, &format!("{mark} {message}"));
         }
-        if bad.len() > PAIR_LINES {
-            line(text, &format!("and {} more pairs; all are in -o json", bad.len() - PAIR_LINES));
+        if bad.len() > MAX_PATH_LINES {
+            line(text, &format!("and {} more pairs; all are in -o json", bad.len() - MAX_PATH_LINES));
         }
     }
 
     fn advice(&self, text: &mut String) {
         let report = self.report;
-        if report.verdict == MatrixVerdict::Whole && report.suspects.is_empty() {
+        if report.verdict == MatrixVerdict::Healthy && report.suspects.is_empty() {
             return;
         }
         line(text, "");
         let mut reasons: Vec<Reason> = Vec::new();
         // What could not be judged is told pair by pair above.
         for suspect in report.suspects.iter().filter(|suspect| suspect.is_broken()) {
-            line(text, &tame(&suspect.what));
-            line(text, &format!("  {}", tame(&suspect.advice)));
+            line(text, &sanitize(&suspect.what));
+            line(text, &format!("  {}", sanitize(&suspect.advice)));
             reasons.push(suspect.reason);
         }
         let down = |server: &ApiServer| !matches!(server.readiness, Readiness::Ready | Readiness::Unknown { .. });
@@ -248,7 +250,7 @@ impl View<'_> {
         }
         if let Some(green) = &report.last_green {
             let at = green.at.strftime("%Y-%m-%dT%H:%M:%SZ");
-            line(text, &format!("the service saw all of it green last at {at} ({})", tame(&green.line)));
+            line(text, &format!("the service saw all of it green last at {at} ({})", sanitize(&green.line)));
         }
         line(text, "nothing is restarted: maint only reports, a person decides");
         let first = reasons.first().copied().unwrap_or(Reason::KubeletPathUnknown);

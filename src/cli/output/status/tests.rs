@@ -1,6 +1,6 @@
 //! Tables of the screen.
 
-use maint_core::api::{Evidence, Finding, GateId, Heals, Moment, Outlook, Reason, Strategy, Trigger};
+use maint_core::api::{Evidence, Finding, GateId, Moment, Reason, Remediation, SelfResolving, Strategy, Trigger};
 use maint_core::facts::{ConfigMap, DaemonSet, FailureKind, Source};
 use maint_core::plan::record_of;
 use maint_core::report::events;
@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::*;
 use crate::cli::output::testing::{at, record};
-use crate::cli::output::{CheckReport, Clock, Origin, Question, check, story};
+use crate::cli::output::{CheckParameters, CheckReport, Clock, Origin, check};
 
 /// A node with this spec and these annotations; the manager owns `spec.unschedulable`.
 #[allow(clippy::needless_pass_by_value, reason = "a table of tests reads better without references")]
@@ -57,7 +57,7 @@ struct World {
     settings: Option<&'static str>,
     lease: Observation<Lease>,
     records: Observation<Vec<Maintenance>>,
-    odd_records: Vec<String>,
+    malformed_records: Vec<String>,
 }
 
 impl World {
@@ -70,7 +70,7 @@ impl World {
             settings: None,
             lease: lease("maint-0", "01:29:50"),
             records: known(vec![]),
-            odd_records: Vec::new(),
+            malformed_records: Vec::new(),
         }
     }
 
@@ -91,7 +91,7 @@ impl World {
             facts: &facts,
             lease: &self.lease,
             records: &self.records,
-            odd_records: &self.odd_records,
+            malformed_records: &self.malformed_records,
         };
         StatusReport::new(&input, at("01:30:00"))
     }
@@ -100,7 +100,7 @@ impl World {
 const HALT: &str = r#"{"by":"anna","reason":"disk","since":"2026-11-30T01:00:00Z"}"#;
 
 #[test]
-fn the_first_line_and_the_verdict() {
+fn headline_and_verdict() {
     let world = World::healthy;
     let with = |records: Vec<Maintenance>| World { records: known(records), ..world() };
     let over = r#"{"by":"a","reason":"r","since":"2026-11-30T01:00:00Z","until":"2026-11-30T01:30:00Z"}"#;
@@ -141,7 +141,7 @@ fn the_first_line_and_the_verdict() {
         ),
         (
             "a record that cannot be understood",
-            World { odd_records: vec!["r".into()], ..world() },
+            World { malformed_records: vec!["r".into()], ..world() },
             unknown,
             "? UNKNOWN: parts could not be read",
         ),
@@ -163,12 +163,12 @@ fn the_first_line_and_the_verdict() {
     for (row, world, verdict, line) in rows {
         let report = world.report();
         assert_eq!(report.verdict, verdict, "{row}");
-        assert_eq!(status(&report, Paint::PLAIN).lines().next(), Some(line), "{row}");
+        assert_eq!(status(&report, Style::PLAIN).lines().next(), Some(line), "{row}");
     }
 }
 
 #[test]
-fn who_cordoned_who_holds_what_is_proven() {
+fn node_rows_show_cordon_hold_and_verification() {
     let owner = r#"{"maintenance":"u-1","term":3}"#;
     let gone = r#"{"maintenance":"u-9","term":3}"#;
     let cordoned = json!({"unschedulable": true});
@@ -212,27 +212,31 @@ fn who_cordoned_who_holds_what_is_proven() {
         ),
         ("odd", node("n", json!({}), json!({"maint.dev/proven": "b1"}), None), ["-", "-", "unreadable"]),
     ];
-    for (row, node, wanted) in rows {
+    for (row, node, expected) in rows {
         let records = known(vec![record("Draining", |_| {})]);
         let report = World { nodes: known(vec![node]), records, ..World::healthy() }.report();
         let seen = &report.nodes[0];
         let shown = [seen.cordoned_by.as_deref().unwrap_or("-"), seen.hold.as_deref().unwrap_or("-"), seen.proven];
-        assert_eq!(shown, wanted, "{row}");
+        assert_eq!(shown, expected, "{row}");
     }
 }
 
 #[test]
-fn a_busy_screen() {
+fn renders_all_sections() {
     let held = record("Held", |status| status.message = "red".into());
-    let mut wish = record("Pending", |status| {
+    let mut request = record("Pending", |status| {
         status.message = "waits: exclusive".into();
         status.deadline = Some("2026-11-30T01:40:00Z".into());
     });
-    wish.metadata.name = Some("a-wish".into());
-    wish.spec.node_name = "worker1".into();
-    let world =
-        World { records: known(vec![wish, held]), config_maps: control(HALT), lease: failed("no"), ..World::healthy() };
-    let wanted = "\
+    request.metadata.name = Some("a-wish".into());
+    request.spec.node_name = "worker1".into();
+    let world = World {
+        records: known(vec![request, held]),
+        config_maps: control(HALT),
+        lease: failed("no"),
+        ..World::healthy()
+    };
+    let expected = "\
 × HELD worker2: a person is needed, nothing else starts
   context k3s, 2026-11-30T01:30:00Z
 
@@ -253,7 +257,7 @@ fn a_busy_screen() {
 could not be read
   ? leader (forbidden): no
 ";
-    assert_eq!(status(&world.report(), Paint::PLAIN), wanted);
+    assert_eq!(status(&world.report(), Style::PLAIN), expected);
 }
 
 /// kured with this lock.
@@ -267,7 +271,7 @@ fn kured(lock: Option<&str>) -> Listed<DaemonSet> {
 }
 
 #[test]
-fn the_screen_tells_who_holds_kureds_lock() {
+fn shows_the_holder_of_the_kured_lock() {
     let entry = |name: &str| format!(r#"{{"nodeID":"{name}","created":"2026-11-30T01:00:00Z","TTL":0}}"#);
     let ours = r#"{"nodeID":"maint:worker2","created":"2026-11-30T01:20:00Z","maint":{"maintenance":"u-1"}}"#;
     let held = |lock: &str| kured(Some(lock));
@@ -296,11 +300,11 @@ fn the_screen_tells_who_holds_kureds_lock() {
     let lean = maint_core::facts::Maintenance::item(&json!({
         "metadata": {"name": "worker2-x7k2m", "uid": "u-1"}, "spec": {"nodeName": "worker2"}, "status": {"phase": "Draining"},
     }));
-    for (row, daemon_sets, wanted) in rows {
+    for (row, daemon_sets, expected) in rows {
         let world = World { daemon_sets, maintenances: known(vec![lean.clone()]), ..World::healthy() };
-        let shown = status(&world.report(), Paint::PLAIN);
-        assert_eq!(shown.contains("kured's lock"), wanted.is_some(), "{row}: {shown}");
-        assert!(shown.contains(wanted.unwrap_or_default()), "{row}: {shown}");
+        let shown = status(&world.report(), Style::PLAIN);
+        assert_eq!(shown.contains("kured's lock"), expected.is_some(), "{row}: {shown}");
+        assert!(shown.contains(expected.unwrap_or_default()), "{row}: {shown}");
     }
     let unread = World { daemon_sets: failed("no"), ..World::healthy() }.report();
     assert_eq!(unread.verdict, StatusVerdict::Unknown);
@@ -308,7 +312,7 @@ fn the_screen_tells_who_holds_kureds_lock() {
 }
 
 #[test]
-fn the_screen_tells_windows_and_mode_only_of_a_configuration_that_was_given() {
+fn shows_windows_and_mode_only_with_a_configuration() {
     const NIGHT: &str =
         "windows = [{ name = \"night\", days = [\"mon\"], start = \"01:00\", duration = \"2h\", zone = \"UTC\" }]";
     let auto: &str = "mode = \"auto\"\nwindows = [{ name = \"night\", days = [\"mon\"], start = \"01:00\", duration = \"2h\", zone = \"UTC\" }]";
@@ -326,17 +330,17 @@ fn the_screen_tells_windows_and_mode_only_of_a_configuration_that_was_given() {
             "‼ mode observe: nothing starts unattended, and kured hears no; windows NEVER: no window",
         ),
     ];
-    for (row, settings, wanted) in rows {
+    for (row, settings, expected) in rows {
         let report = World { settings, ..World::healthy() }.report();
-        let shown = status(&report, Paint::PLAIN);
-        assert!(shown.contains(wanted), "{row}: {shown}");
+        let shown = status(&report, Style::PLAIN);
+        assert!(shown.contains(expected), "{row}: {shown}");
         assert_eq!(report.windows.is_some(), settings.is_some(), "{row}");
     }
 }
 
 #[test]
-fn wishes_are_shown_in_their_line() {
-    let wish = |name: &str, created: &str, trigger: &str, blocked: bool| {
+fn shows_queue_positions() {
+    let request = |name: &str, created: &str, trigger: &str, blocked: bool| {
         let mut record = record("Pending", |status| {
             status.blocked_since = blocked.then(|| "2026-11-30T01:00:00Z".into());
         });
@@ -346,18 +350,18 @@ fn wishes_are_shown_in_their_line() {
         record
     };
     let records = vec![
-        wish("a", "01:10:00", "unattended", false),
-        wish("b", "01:05:00", "unattended", true),
-        wish("c", "01:00:00", "unattended", false),
-        wish("m", "01:00:00", "manual", false),
+        request("a", "01:10:00", "unattended", false),
+        request("b", "01:05:00", "unattended", true),
+        request("c", "01:00:00", "unattended", false),
+        request("m", "01:00:00", "manual", false),
     ];
     let report = World { records: known(records), ..World::healthy() }.report();
     let line: Vec<_> = report.runs.iter().map(|run| (run.name.as_str(), run.place, run.passed_over)).collect();
     // A person's wish stands in no line.
     assert_eq!(line, [("m", None, false), ("c", Some(1), false), ("a", Some(2), false), ("b", None, true)]);
-    let shown = status(&report, Paint::PLAIN);
-    for wanted in ["Pending, 1 of 2 in line", "Pending, 2 of 2 in line", "Pending, passed over"] {
-        assert!(shown.contains(wanted), "{wanted}: {shown}");
+    let shown = status(&report, Style::PLAIN);
+    for expected in ["Pending, 1 of 2 in line", "Pending, 2 of 2 in line", "Pending, passed over"] {
+        assert!(shown.contains(expected), "{expected}: {shown}");
     }
 }
 
@@ -371,7 +375,11 @@ fn check_status_and_show_print_a_finding_like_its_event() {
         message: "worker2 is on hold".into(),
         evidence: vec![Evidence::new(object, field, "set", "absent")],
         evidence_left_out: 0,
-        outlook: Some(Outlook { needs: "a release".into(), heals: Heals::Yes, wait_ends: Some(at("08:00:00")) }),
+        outlook: Some(Remediation {
+            needs: "a release".into(),
+            heals: SelfResolving::Yes,
+            wait_ends: Some(at("08:00:00")),
+        }),
         observed_at: None,
         since: Some(at("01:10:00")),
     };
@@ -381,17 +389,17 @@ fn check_status_and_show_print_a_finding_like_its_event() {
         status.blocked_since = finding.since.map(Time::from);
     });
     let (scope, strategy, moment, trigger) = ("reboot".to_owned(), Strategy::Drain, Moment::Start, Trigger::Manual);
-    let question = Question { scope, strategy, strategy_reason: String::new(), moment, trigger };
+    let question = CheckParameters { scope, strategy, strategy_reason: String::new(), moment, trigger };
     let origin = Origin { kind: "live", name: String::new(), clock: Clock::Given };
     let checked =
         CheckReport::new(now, now, origin, question, vec![("worker2".to_owned(), vec![finding.clone()])], &[]);
-    let mut details = why::seen(&finding.evidence, 0, 1);
-    details.extend(why::way_out(&finding.into()).chain(["01:10:00Z".to_owned()]));
+    let mut details = findings::evidence_lines(&finding.evidence, 0, 1);
+    details.extend(findings::remedy_lines(&finding.into()).chain(["01:10:00Z".to_owned()]));
     for text in [
-        status(&World { records: known(vec![run.clone()]), ..World::healthy() }.report(), Paint::PLAIN),
-        story(&run, Paint::PLAIN, now),
-        check(&checked, Paint::PLAIN),
-        events::standing(&run, run.status.as_ref().unwrap(), now).remove(0).note,
+        status(&World { records: known(vec![run.clone()]), ..World::healthy() }.report(), Style::PLAIN),
+        crate::cli::output::details(&run, Style::PLAIN, now),
+        check(&checked, Style::PLAIN),
+        events::blocking(&run, run.status.as_ref().unwrap(), now).remove(0).note,
     ] {
         let (_, rest) = text.split_once("worker2 is on hold, since ").expect(&text);
         assert!(details.iter().all(|detail| rest.contains(detail)), "{details:?} in {text}");

@@ -58,7 +58,7 @@ impl DnsRecord {
 
     /// What is added to a message so that it tells of an outage; empty without one, or where it does already.
     #[must_use]
-    pub fn outage_beside(&self, message: &str) -> String {
+    pub fn outage_suffix(&self, message: &str) -> String {
         if self.had_outage() && !message.contains(&self.to_string()) { format!("; {self}") } else { String::new() }
     }
 }
@@ -73,10 +73,10 @@ impl fmt::Display for DnsRecord {
                 write!(f, "NO DNS for {} s and not seen back", self.zero_ready_seconds)?;
             }
             Some(0) => write!(f, "NO DNS for {} s", self.zero_ready_seconds)?,
-            Some(least) if self.unknown_seconds > 0 || self.unwatched_seconds > 0 => {
-                write!(f, "DNS never seen below {least}")?;
+            Some(min) if self.unknown_seconds > 0 || self.unwatched_seconds > 0 => {
+                write!(f, "DNS never seen below {min}")?;
             }
-            Some(least) => write!(f, "DNS never below {least}")?,
+            Some(min) => write!(f, "DNS never below {min}")?,
         }
         match self.unknown_seconds {
             0 => Ok(()),

@@ -33,13 +33,14 @@ impl FromStr for PodSelection {
     fn from_str(text: &str) -> Result<Self, String> {
         let mut selector = LabelSelector::default();
         for part in parts(text)? {
-            let odd = |why: &str| format!("`{part}` {why}, wanted such as app=web, tier!=db, env in (a,b), x or !x");
-            let (key, operator, values) = requirement(part).ok_or_else(|| odd("is no requirement"))?;
+            let invalid =
+                |why: &str| format!("`{part}` {why}, wanted such as app=web, tier!=db, env in (a,b), x or !x");
+            let (key, operator, values) = requirement(part).ok_or_else(|| invalid("is no requirement"))?;
             if !is_key(key) {
-                return Err(odd("has no label's key"));
+                return Err(invalid("has no label's key"));
             }
             if let Some(bad) = values.iter().find(|value| !is_value(value)) {
-                return Err(odd(&format!("has the value `{bad}`, which no label can have")));
+                return Err(invalid(&format!("has the value `{bad}`, which no label can have")));
             }
             selector.expressions.push((key.to_owned(), operator.to_owned(), values));
         }
@@ -53,8 +54,8 @@ fn parts(text: &str) -> Result<Vec<&str>, String> {
         return Ok(Vec::new());
     }
     let (mut found, mut begins, mut inside) = (Vec::new(), 0, false);
-    for (at, sign) in text.char_indices() {
-        match sign {
+    for (at, ch) in text.char_indices() {
+        match ch {
             '(' if !inside => inside = true,
             ')' if inside => inside = false,
             '(' | ')' => return Err(format!("`{text}` has brackets that do not close")),
@@ -96,16 +97,16 @@ fn requirement(part: &str) -> Option<(&str, &'static str, Vec<String>)> {
 fn is_key(key: &str) -> bool {
     let (prefix, name) = key.split_once('/').map_or((None, key), |(prefix, name)| (Some(prefix), name));
     let dns = |prefix: &str| {
-        let sign = |sign: char| sign.is_ascii_lowercase() || sign.is_ascii_digit() || matches!(sign, '-' | '.');
-        (1..=253).contains(&prefix.len()) && prefix.chars().all(sign)
+        let ch = |ch: char| ch.is_ascii_lowercase() || ch.is_ascii_digit() || matches!(ch, '-' | '.');
+        (1..=253).contains(&prefix.len()) && prefix.chars().all(ch)
     };
     !name.is_empty() && is_value(name) && prefix.is_none_or(dns)
 }
 
 fn is_value(value: &str) -> bool {
-    let ends = |sign: Option<char>| sign.is_none_or(|sign| sign.is_ascii_alphanumeric());
+    let ends = |ch: Option<char>| ch.is_none_or(|ch| ch.is_ascii_alphanumeric());
     value.len() <= 63
-        && value.chars().all(|sign| sign.is_ascii_alphanumeric() || matches!(sign, '-' | '_' | '.'))
+        && value.chars().all(|ch| ch.is_ascii_alphanumeric() || matches!(ch, '-' | '_' | '.'))
         && ends(value.chars().next())
         && ends(value.chars().last())
 }
@@ -135,7 +136,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_selection_selects() {
+    fn matches_labels() {
         let labels: BTreeMap<String, String> =
             [("app", "web"), ("example.org/tier", "front")].map(|(key, value)| (key.into(), value.into())).into();
         let rows = [
@@ -155,15 +156,15 @@ mod tests {
             ("app=web,example.org/tier=back", false),
             ("app=", false),
         ];
-        for (text, wanted) in rows {
+        for (text, expected) in rows {
             let selection: PodSelection = text.parse().unwrap_or_else(|error| panic!("{text}: {error}"));
-            assert_eq!(selection.selector().matches(&labels), wanted, "{text}");
+            assert_eq!(selection.selector().matches(&labels), expected, "{text}");
             assert_eq!(selection.to_string(), text);
         }
     }
 
     #[test]
-    fn what_is_no_selection() {
+    fn rejects_invalid_selectors() {
         let rows = [
             ("app=web,", "`` has no label's key"),
             ("=web", "`=web` has no label's key"),
@@ -176,9 +177,9 @@ mod tests {
             ("/app", "has no label's key"),
             ("app=-web", "has the value `-web`"),
         ];
-        for (text, wanted) in rows {
+        for (text, expected) in rows {
             let error = text.parse::<PodSelection>().expect_err(text);
-            assert!(error.contains(wanted), "{text}: {error}");
+            assert!(error.contains(expected), "{text}: {error}");
         }
     }
 }

@@ -7,7 +7,7 @@ fn lines(text: &str) -> Vec<String> {
 }
 
 #[test]
-fn nothing_written_means_the_defaults() {
+fn empty_file_gives_the_defaults() {
     assert_eq!(Settings::parse("", "f"), Ok(Settings::default()));
     assert_eq!(Settings::parse("# only a comment\n[limits]\n", "f"), Ok(Settings::default()));
 }
@@ -24,7 +24,7 @@ fn the_shipped_file_has_every_key_at_its_default() {
 }
 
 #[test]
-fn one_error_at_its_place() {
+fn reports_an_error_with_its_position() {
     let rows: &[(&str, &str, &str)] = &[
         ("unknown key at the top", "namspace = \"x\"\n", "1:1: unknown key `namspace`"),
         ("unknown key in a table", "[limits]\nmax_unavailble = 1\n", "2:1: unknown key `max_unavailble`"),
@@ -43,14 +43,14 @@ fn one_error_at_its_place() {
             "1:30: unknown strategy `of`",
         ),
     ];
-    for (name, text, wanted) in rows {
+    for (name, text, expected) in rows {
         let got = lines(text);
-        assert_eq!(got[0], format!("maint.toml:{wanted}"), "{name}");
+        assert_eq!(got[0], format!("maint.toml:{expected}"), "{name}");
     }
 }
 
 #[test]
-fn all_errors_at_once_in_the_order_of_the_text() {
+fn reports_all_errors_in_file_order() {
     let text = "\
 namspace = \"a\"
 [limits]
@@ -65,7 +65,7 @@ reboots = true
 [coredns]
 min_replicas = \"2\"
 ";
-    let wanted = [
+    let expected = [
         "maint.toml:1:1: unknown key `namspace`",
         "maint.toml:3:19: `limits.max_unavailable` is 0, wanted at least 1",
         "maint.toml:4:1: unknown key `ignore`",
@@ -75,14 +75,14 @@ min_replicas = \"2\"
         "maint.toml:12:16: invalid type: string \"2\", expected u32",
     ];
     let got = lines(text);
-    for line in wanted {
+    for line in expected {
         assert!(got.iter().any(|got| got.starts_with(line)), "wanted {line}\nin {got:#?}");
     }
-    assert_eq!(got.len(), wanted.len(), "{got:#?}");
+    assert_eq!(got.len(), expected.len(), "{got:#?}");
 }
 
 #[test]
-fn all_errors_in_lists_of_tables_at_once() {
+fn reports_all_errors_in_arrays_of_tables() {
     let text = "\
 mode = \"approve\"
 [[windows]]
@@ -106,7 +106,7 @@ zone = \"UTC\"
 name = \"ops\"
 url = \"https://x\"
 ";
-    let wanted = [
+    let expected = [
         "maint.toml:1:8: unknown mode `approve`",
         "maint.toml:4:8: unknown weekday `tus`",
         "maint.toml:5:9: `25:00` is no time of the day, wanted HH:MM from 00:00 to 23:59",
@@ -117,13 +117,13 @@ url = \"https://x\"
         "maint.toml:21:1: unknown key `url`",
     ];
     let got = lines(text);
-    for line in wanted {
+    for line in expected {
         assert!(got.iter().any(|got| got.starts_with(line)), "wanted {line}\nin {got:#?}");
     }
 }
 
 #[test]
-fn what_was_taken_out_for_its_own_error_is_not_missed() {
+fn invalid_key_is_not_also_reported_missing() {
     let text = "\
 [[windows]]
 name = \"night\"
@@ -140,9 +140,9 @@ zone = \"UTC\"
 }
 
 #[test]
-fn the_excerpt_has_the_line_a_caret_and_help() {
+fn renders_the_line_a_caret_and_help() {
     let errors = Settings::parse("[limits]\nmax_unavailble = 1\n", "config/maint.toml").expect_err("wrong");
-    let wanted = "\
+    let expected = "\
 error: unknown key `max_unavailble`
  --> config/maint.toml:2:1
   |
@@ -150,6 +150,6 @@ error: unknown key `max_unavailble`
   | ^^^^^^^^^^^^^^
   |
   = help: did you mean `max_unavailable`?";
-    assert_eq!(errors.render(false), wanted);
+    assert_eq!(errors.render(false), expected);
     assert!(errors.render(true).contains('\u{1b}'));
 }

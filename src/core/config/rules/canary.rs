@@ -1,9 +1,9 @@
 //! What `[canary]` must hold.
 
 use super::super::Settings;
-use super::{Broken, is_dns_label, path};
+use super::{Violations, is_dns_label, path};
 
-pub(super) fn keys(s: &Settings) -> Broken {
+pub(super) fn keys(s: &Settings) -> Violations {
     let canary = &s.canary;
     let is_name = canary.name.len() <= 253 && canary.name.trim_end_matches('.').split('.').all(is_dns_label);
     [

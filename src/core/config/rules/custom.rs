@@ -1,64 +1,66 @@
 //! What `[[custom]]` must hold.
 
 use super::super::Settings;
-use super::super::custom::{Cel, CustomGate, MAX_GATES, MAX_SOURCE_BYTES, Question};
-use super::kured::odd_url;
-use super::{Broken, is_dns_label, path};
+use super::super::custom::{Cel, CustomCheck, CustomGate, MAX_GATES, MAX_SOURCE_BYTES};
+use super::kured::url_problem;
+use super::{Violations, is_dns_label, path};
 use crate::api::{GateId, Moment};
 
 /// A look at the handover waits for it, and must end well within a grant.
-const LONGEST_SECONDS: u64 = 10;
+const MAX_TIMEOUT_SECONDS: u64 = 10;
 
 /// Dotted keys below a gate, each with what is wrong with it, if anything.
 type Checks = Vec<(&'static str, Option<String>)>;
 
-pub(super) fn gates(s: &Settings) -> Broken {
-    let mut broken = Broken::new();
+pub(super) fn gates(s: &Settings) -> Violations {
+    let mut violations = Violations::new();
     for (index, gate) in s.custom.iter().enumerate() {
         let seconds = gate.timeout_seconds;
         let mut checks = vec![
-            ("id", wrong(s.custom.iter().take(index).any(|other| other.id == gate.id), "is that of another gate")),
-            ("id", wrong(index == MAX_GATES, &format!("is one gate more than {MAX_GATES}"))),
-            ("moments", wrong(gate.moments.is_empty(), "is empty, so it would never be asked")),
-            ("moments", wrong(gate.moments.contains(&Moment::Cordoned), "has cordoned, at which it is not asked")),
+            ("id", problem_if(s.custom.iter().take(index).any(|other| other.id == gate.id), "is that of another gate")),
+            ("id", problem_if(index == MAX_GATES, &format!("is one gate more than {MAX_GATES}"))),
+            ("moments", problem_if(gate.moments.is_empty(), "is empty, so it would never be asked")),
+            ("moments", problem_if(gate.moments.contains(&Moment::Cordoned), "has cordoned, at which it is not asked")),
             (
                 "timeout_seconds",
-                wrong(
-                    !(1..=LONGEST_SECONDS).contains(&seconds),
-                    &format!("is {seconds}, wanted 1 to {LONGEST_SECONDS}"),
+                problem_if(
+                    !(1..=MAX_TIMEOUT_SECONDS).contains(&seconds),
+                    &format!("is {seconds}, wanted 1 to {MAX_TIMEOUT_SECONDS}"),
                 ),
             ),
             ("runbook", too_long(&gate.runbook)),
         ];
-        let slip = gate.question().is_some_and(Question::misspells_the_node);
-        checks
-            .push(("id", wrong(slip, "has an unknown placeholder: write `$node`, as a word, and not in `promql.url`")));
-        checks.extend(question(gate));
-        broken.extend(checks.into_iter().filter_map(|(key, problem)| {
+        let has_typo = gate.check().is_some_and(CustomCheck::has_invalid_placeholder);
+        checks.push((
+            "id",
+            problem_if(has_typo, "has an unknown placeholder: write `$node`, as a word, and not in `promql.url`"),
+        ));
+        checks.extend(validate_check(gate));
+        violations.extend(checks.into_iter().filter_map(|(key, problem)| {
             Some((format!("custom.{index}.{key}").split('.').map(str::to_owned).collect(), problem?))
         }));
     }
     for id in s.gates.keys().filter(|id| matches!(id, GateId::Custom(_))) {
         if !s.custom.iter().any(|gate| gate.gate() == *id) {
-            broken.push((path(&["gates", id.as_str()]), "is the id of no [[custom]]".to_owned()));
+            violations.push((path(&["gates", id.as_str()]), "is the id of no [[custom]]".to_owned()));
         }
     }
-    broken
+    violations
 }
 
-fn question(gate: &CustomGate) -> Checks {
+fn validate_check(gate: &CustomGate) -> Checks {
     // A name as long as its placeholder, so that sizes are those of the file.
-    match gate.question_about("node1") {
-        Some(Question::Cel(cel)) => objects(&cel),
-        Some(Question::PromQl(query)) => vec![
-            ("promql.url", source(&query.url).or_else(|| odd_url(&query.url))),
-            ("promql.query", source(&query.query)),
+    match gate.check_for("node1") {
+        Some(CustomCheck::Cel(cel)) => validate_cel(&cel),
+        Some(CustomCheck::PromQl(query)) => vec![
+            ("promql.url", validate_source(&query.url).or_else(|| url_problem(&query.url))),
+            ("promql.query", validate_source(&query.query)),
         ],
-        Some(Question::Http(probe)) => {
-            let place = probe.place();
+        Some(CustomCheck::Http(probe)) => {
+            let place = probe.url_without_query();
             vec![
-                ("http.url", too_long(&probe.url).or_else(|| source(place)).or_else(|| odd_url(place))),
-                ("http.status", wrong(!(200..600).contains(&probe.status), "is no status from 200 to 599")),
+                ("http.url", too_long(&probe.url).or_else(|| validate_source(place)).or_else(|| url_problem(place))),
+                ("http.status", problem_if(!(200..600).contains(&probe.status), "is no status from 200 to 599")),
                 ("http.contains", too_long(&probe.contains)),
             ]
         }
@@ -69,7 +71,7 @@ fn question(gate: &CustomGate) -> Checks {
     }
 }
 
-fn objects(cel: &Cel) -> Checks {
+fn validate_cel(cel: &Cel) -> Checks {
     let (api_version, kind, resource) = (cel.api_version.as_str(), cel.kind.as_str(), cel.resource.as_str());
     let version = api_version.split_once('/').map_or(api_version, |(_, version)| version);
     let is_name =
@@ -78,22 +80,22 @@ fn objects(cel: &Cel) -> Checks {
     vec![
         (
             "cel.api_version",
-            wrong(!version.starts_with('v') || !is_dns_label(version), "is none such as v1 or apps/v1"),
+            problem_if(!version.starts_with('v') || !is_dns_label(version), "is none such as v1 or apps/v1"),
         ),
-        ("cel.resource", wrong(!is_dns_label(resource), "is no plural name such as deployments")),
-        ("cel.resource", wrong(secret, "names Secrets, which maint never reads: findings are no secret")),
-        ("cel.namespace", wrong(!cel.namespace.as_deref().is_none_or(is_dns_label), "is no namespace")),
-        ("cel.name", wrong(!cel.name.as_ref().is_none_or(is_name), "is no name of an object")),
-        ("cel.expression", source(&cel.expression)),
+        ("cel.resource", problem_if(!is_dns_label(resource), "is no plural name such as deployments")),
+        ("cel.resource", problem_if(secret, "names Secrets, which maint never reads: findings are no secret")),
+        ("cel.namespace", problem_if(!cel.namespace.as_deref().is_none_or(is_dns_label), "is no namespace")),
+        ("cel.name", problem_if(!cel.name.as_ref().is_none_or(is_name), "is no name of an object")),
+        ("cel.expression", validate_source(&cel.expression)),
     ]
 }
 
-fn wrong(is: bool, problem: &str) -> Option<String> {
+fn problem_if(is: bool, problem: &str) -> Option<String> {
     is.then(|| problem.to_owned())
 }
 
-fn source(text: &str) -> Option<String> {
-    too_long(text).or_else(|| wrong(text.trim().is_empty(), "is empty"))
+fn validate_source(text: &str) -> Option<String> {
+    too_long(text).or_else(|| problem_if(text.trim().is_empty(), "is empty"))
 }
 
 fn too_long(text: &str) -> Option<String> {
@@ -108,10 +110,10 @@ mod tests {
     const CEL: &str = "[[custom]]\nid = 'custom-a'\n[custom.cel]\napi_version = 'v1'\nkind = 'Pod'\nresource = 'pods'\nexpression = 'true'\n";
 
     #[test]
-    fn each_slip_is_one_error_at_its_place() {
+    fn each_mistake_gives_one_error() {
         let many = |count: usize| (0..count).map(|n| HTTP.replace("-a", &format!("-{n}"))).collect::<String>();
-        for fine in [many(16), CEL.replace("true", &"x".repeat(4096)), format!("{HTTP}timeout_seconds = 10")] {
-            let settings = Settings::parse(&fine, "f").expect("settings");
+        for valid in [many(16), CEL.replace("true", &"x".repeat(4096)), format!("{HTTP}timeout_seconds = 10")] {
+            let settings = Settings::parse(&valid, "f").expect("settings");
             assert_eq!(Settings::parse(&settings.to_toml().expect("TOML"), "f"), Ok(settings));
         }
         let rows = [
@@ -139,9 +141,9 @@ mod tests {
             (format!("{CEL}namespace = '..'"), "is no namespace"),
             (format!("{CEL}label = 'a'"), "unknown key `label`"),
         ];
-        for (text, wanted) in rows {
-            let lines = Settings::parse(&text, "f").expect_err(wanted).lines();
-            assert!(lines.len() == 1 && lines[0].contains(wanted), "{wanted}: {lines:?}");
+        for (text, expected) in rows {
+            let lines = Settings::parse(&text, "f").expect_err(expected).lines();
+            assert!(lines.len() == 1 && lines[0].contains(expected), "{expected}: {lines:?}");
         }
     }
 }

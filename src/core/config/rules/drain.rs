@@ -1,21 +1,21 @@
 //! What `[drain]` must hold.
 
 use super::super::{DrainRule, Settings, Then};
-use super::{Broken, is_dns_label, path};
+use super::{Violations, is_dns_label, path};
 
 /// A day: whoever needs longer is not drained in a night.
-const LONGEST_GRACE: i64 = 86_400;
+const MAX_GRACE_SECONDS: i64 = 86_400;
 
 /// Every rule for which `problem` has something to say of its `key`.
-fn of_rules<'s>(s: &'s Settings, key: &str, problem: impl Fn(usize, &'s DrainRule) -> Option<String>) -> Broken {
+fn check_rules<'s>(s: &'s Settings, key: &str, problem: impl Fn(usize, &'s DrainRule) -> Option<String>) -> Violations {
     let rules = s.drain.rules.iter().enumerate();
     rules
         .filter_map(|(index, rule)| Some((path(&["drain", "rules", &index.to_string(), key]), problem(index, rule)?)))
         .collect()
 }
 
-pub(super) fn names(s: &Settings) -> Broken {
-    of_rules(s, "name", |index, rule| {
+pub(super) fn names(s: &Settings) -> Violations {
+    check_rules(s, "name", |index, rule| {
         let name = &rule.name;
         let taken = s.drain.rules.iter().take(index).any(|other| other.name == *name);
         match (is_dns_label(name), taken) {
@@ -26,27 +26,27 @@ pub(super) fn names(s: &Settings) -> Broken {
     })
 }
 
-pub(super) fn selections(s: &Settings) -> Broken {
-    let mut broken = of_rules(s, "namespaces", |_, rule| {
-        let odd = rule.namespaces.iter().find(|name| !is_dns_label(name))?;
-        Some(format!("names `{odd}`, which is no namespace"))
+pub(super) fn selections(s: &Settings) -> Violations {
+    let mut violations = check_rules(s, "namespaces", |_, rule| {
+        let invalid = rule.namespaces.iter().find(|name| !is_dns_label(name))?;
+        Some(format!("names `{invalid}`, which is no namespace"))
     });
-    broken.extend(of_rules(s, "name", |_, rule| {
+    violations.extend(check_rules(s, "name", |_, rule| {
         let all = rule.namespaces.is_empty() && rule.pods.is_empty();
         all.then(|| format!("is `{}`, a rule for every pod: it has neither `namespaces` nor `pods`", rule.name))
     }));
-    broken
+    violations
 }
 
-pub(super) fn graces(s: &Settings) -> Broken {
-    of_rules(s, "grace_seconds", |_, rule| {
+pub(super) fn grace_periods(s: &Settings) -> Violations {
+    check_rules(s, "grace_seconds", |_, rule| {
         let seconds = rule.grace_seconds?;
-        (!(1..=LONGEST_GRACE).contains(&seconds)).then(|| format!("is {seconds}, wanted 1 to {LONGEST_GRACE}"))
+        (!(1..=MAX_GRACE_SECONDS).contains(&seconds)).then(|| format!("is {seconds}, wanted 1 to {MAX_GRACE_SECONDS}"))
     })
 }
 
-pub(super) fn without_effect(s: &Settings) -> Broken {
-    of_rules(s, "then", |_, rule| {
+pub(super) fn without_effect(s: &Settings) -> Violations {
+    check_rules(s, "then", |_, rule| {
         let set = rule.order != 0 || rule.grace_seconds.is_some() || rule.force;
         let stays = rule.then != Then::Evict;
         (stays && set).then(|| format!("is {}: `order`, `grace_seconds` and `force` say nothing then", rule.then))
@@ -54,15 +54,15 @@ pub(super) fn without_effect(s: &Settings) -> Broken {
 }
 
 /// kured asks nobody which pods to leave. Where the file speaks of kured it is the partner that reboots.
-pub(super) fn skip_with_kured(s: &Settings) -> Broken {
+pub(super) fn skip_with_kured(s: &Settings) -> Violations {
     let kured = &s.kured;
     let set = [
         ("kured.hosts", !kured.hosts.is_empty()),
         ("kured.prometheus", !kured.prometheus.is_empty()),
         ("kured.sentinel.image", !kured.sentinel.image.is_empty()),
     ];
-    let Some((key, _)) = set.into_iter().find(|(_, set)| *set) else { return Broken::new() };
-    of_rules(s, "then", |_, rule| {
+    let Some((key, _)) = set.into_iter().find(|(_, set)| *set) else { return Violations::new() };
+    check_rules(s, "then", |_, rule| {
         (rule.then == Then::Skip).then(|| format!("is skip beside `{key}`: kured drains such pods all the same"))
     })
 }
@@ -72,10 +72,10 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_rule_of_a_drain_at_its_boundary() {
-        let fine = "pods = \"app=a\"";
+    fn drain_rules_are_checked_at_their_boundaries() {
+        let valid = "pods = \"app=a\"";
         let rows: &[(&str, String, Option<&str>)] = &[
-            ("fine", fine.to_owned(), None),
+            ("fine", valid.to_owned(), None),
             ("by namespace", "namespaces = [\"a\"]".to_owned(), None),
             ("every pod", String::new(), Some("f:2:8: `drain.rules[0].name` is `r`, a rule for every pod")),
             ("no namespace", "namespaces = [\"A\"]".to_owned(), Some("f:3:14: `drain.rules[0].namespaces` names `A`")),
@@ -84,41 +84,45 @@ mod tests {
                 "namespaces = [\"a\"]\npods = \"app in\"".to_owned(),
                 Some("f:4:8: `app in` has no label's key"),
             ),
-            ("no such treatment", format!("{fine}\nthen = \"leave\""), Some("f:4:8: ")),
-            ("grace", format!("{fine}\ngrace_seconds = 1"), None),
-            ("no grace", format!("{fine}\ngrace_seconds = 0"), Some("f:4:17: `drain.rules[0].grace_seconds` is 0")),
-            ("a day", format!("{fine}\ngrace_seconds = 86400"), None),
-            ("more", format!("{fine}\ngrace_seconds = 86401"), Some("f:4:17: `drain.rules[0].grace_seconds` is 86401")),
-            ("skip", format!("{fine}\nthen = \"skip\""), None),
+            ("no such treatment", format!("{valid}\nthen = \"leave\""), Some("f:4:8: ")),
+            ("grace", format!("{valid}\ngrace_seconds = 1"), None),
+            ("no grace", format!("{valid}\ngrace_seconds = 0"), Some("f:4:17: `drain.rules[0].grace_seconds` is 0")),
+            ("a day", format!("{valid}\ngrace_seconds = 86400"), None),
+            (
+                "more",
+                format!("{valid}\ngrace_seconds = 86401"),
+                Some("f:4:17: `drain.rules[0].grace_seconds` is 86401"),
+            ),
+            ("skip", format!("{valid}\nthen = \"skip\""), None),
             (
                 "skip in order",
-                format!("{fine}\nthen = \"skip\"\norder = 1"),
+                format!("{valid}\nthen = \"skip\"\norder = 1"),
                 Some("f:4:8: `drain.rules[0].then` is skip: `order`"),
             ),
             (
                 "skip with kured",
-                format!("{fine}\nthen = \"skip\"\n[kured]\nhosts = [\"maint.example.org\"]"),
+                format!("{valid}\nthen = \"skip\"\n[kured]\nhosts = [\"maint.example.org\"]"),
                 Some("f:4:8: `drain.rules[0].then` is skip beside `kured.hosts`: kured drains such pods all the same"),
             ),
             (
                 "wait with kured",
-                format!("{fine}\nthen = \"wait-for-completion\"\n[kured]\nhosts = [\"maint.example.org\"]"),
+                format!("{valid}\nthen = \"wait-for-completion\"\n[kured]\nhosts = [\"maint.example.org\"]"),
                 None,
             ),
-            ("a key too many", format!("{fine}\norders = 1"), Some("f:4:1: unknown key `orders`")),
+            ("a key too many", format!("{valid}\norders = 1"), Some("f:4:1: unknown key `orders`")),
             (
                 "one name twice",
-                format!("{fine}\n[[drain.rules]]\nname = \"r\"\n{fine}"),
+                format!("{valid}\n[[drain.rules]]\nname = \"r\"\n{valid}"),
                 Some("f:5:8: `drain.rules[1].name` is `r`, as another rule is called"),
             ),
         ];
-        for (row, text, wanted) in rows {
+        for (row, text, expected) in rows {
             let got = Settings::parse(&format!("[[drain.rules]]\nname = \"r\"\n{text}"), "f");
             let first = got.map_err(|errors| errors.lines().join("\n")).err();
-            match wanted {
+            match expected {
                 None => assert_eq!(first, None, "{row}"),
-                Some(wanted) => {
-                    assert!(first.as_ref().is_some_and(|told| told.starts_with(wanted)), "{row}: {first:?}");
+                Some(expected) => {
+                    assert!(first.as_ref().is_some_and(|message| message.starts_with(expected)), "{row}: {first:?}");
                 }
             }
         }

@@ -1,9 +1,9 @@
 //! What `[kured]` must hold.
 
 use super::super::Settings;
-use super::{Broken, path};
+use super::{Violations, path};
 
-pub(super) fn hosts(s: &Settings) -> Broken {
+pub(super) fn hosts(s: &Settings) -> Violations {
     let hosts = s.kured.hosts.iter().enumerate();
     hosts
         .filter(|(_, host)| !is_host(host))
@@ -13,13 +13,13 @@ pub(super) fn hosts(s: &Settings) -> Broken {
         .collect()
 }
 
-pub(super) fn prometheus(s: &Settings) -> Broken {
-    let problem = odd_url(&s.kured.prometheus);
+pub(super) fn prometheus(s: &Settings) -> Violations {
+    let problem = url_problem(&s.kured.prometheus);
     problem.map(|problem| (path(&["kured", "prometheus"]), problem)).into_iter().collect()
 }
 
 /// What is odd about the URL of a Prometheus. What may be a secret is not repeated.
-pub(super) fn odd_url(url: &str) -> Option<String> {
+pub(super) fn url_problem(url: &str) -> Option<String> {
     if url.is_empty() {
         return None;
     }
@@ -39,11 +39,11 @@ pub(super) fn odd_url(url: &str) -> Option<String> {
         Some((host, port)) => (host, Some(port)),
         None => (authority, None),
     };
-    let is_six = host
+    let is_ipv6 = host
         .strip_prefix('[')
         .and_then(|host| host.strip_suffix(']'))
         .is_some_and(|host| host.parse::<core::net::Ipv6Addr>().is_ok());
-    let fits = (is_six || is_host(host)) && port.is_none_or(|port| port.parse::<u16>().is_ok_and(|port| port > 0));
+    let fits = (is_ipv6 || is_host(host)) && port.is_none_or(|port| port.parse::<u16>().is_ok_and(|port| port > 0));
     (!fits).then(|| format!("is `{url}`, in which `{authority}` is no host and port"))
 }
 
@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hosts_are_names_alone() {
+    fn hosts_must_be_bare_names() {
         let rows = [
             ("maint.example.org", true),
             ("maint", true),
@@ -70,17 +70,17 @@ mod tests {
             ("maint example", false),
             ("a..b", false),
         ];
-        for (host, fine) in rows {
+        for (host, valid) in rows {
             let got = Settings::parse(&format!("[kured]\nhosts = [\"maint\", \"{host}\"]"), "f");
             let first = got.map_err(|errors| errors.lines()[0].clone());
-            let wanted = format!("f:2:19: `kured.hosts.1` is `{host}`, which is no host name");
-            let wanted = wanted.replace(".1`", "[1]`");
-            assert_eq!(first.err(), (!fine).then_some(wanted), "{host}");
+            let expected = format!("f:2:19: `kured.hosts.1` is `{host}`, which is no host name");
+            let expected = expected.replace(".1`", "[1]`");
+            assert_eq!(first.err(), (!valid).then_some(expected), "{host}");
         }
     }
 
     #[test]
-    fn a_prometheus_is_an_http_url_without_secrets() {
+    fn prometheus_must_be_an_http_url_without_credentials() {
         let rows = [
             ("", None),
             ("http://prometheus.monitoring:9090", None),
@@ -95,12 +95,15 @@ mod tests {
             ("http://prometheus:9090/?x=1", Some("is `http://prometheus:9090/?x=1`, wanted neither query nor blanks")),
             ("http://prome theus", Some("is `http://prome theus`, wanted neither query nor blanks")),
         ];
-        for (url, wanted) in rows {
+        for (url, expected) in rows {
             let got = Settings::parse(&format!("kured.prometheus = \"{url}\""), "f");
             let message = got.map_err(|errors| errors.errors[0].message.clone()).err();
-            assert_eq!(message.is_some(), wanted.is_some(), "{url}: {message:?}");
-            let wanted = format!("`kured.prometheus` {}", wanted.unwrap_or_default());
-            assert!(message.is_none_or(|message| message.starts_with(&wanted) && !message.contains("pass@")), "{url}");
+            assert_eq!(message.is_some(), expected.is_some(), "{url}: {message:?}");
+            let expected = format!("`kured.prometheus` {}", expected.unwrap_or_default());
+            assert!(
+                message.is_none_or(|message| message.starts_with(&expected) && !message.contains("pass@")),
+                "{url}"
+            );
         }
     }
 }

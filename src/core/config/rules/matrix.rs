@@ -1,23 +1,23 @@
 //! What `[matrix]` must hold.
 
 use super::super::Settings;
-use super::{Broken, path};
+use super::{Violations, path};
 use crate::matrix::Probe;
-use crate::matrix::pace::LEAST_PERIOD_SECONDS;
+use crate::matrix::rate_limit::MIN_PERIOD_SECONDS;
 
 /// The oldest answer that may stand for a pair, in seconds.
-const LONGEST_PERIOD_SECONDS: i64 = 600;
+const MAX_PERIOD_SECONDS: i64 = 600;
 
-pub(super) fn period(s: &Settings) -> Broken {
+pub(super) fn period(s: &Settings) -> Violations {
     let seconds = s.matrix.pod_log_period_seconds;
-    if (LEAST_PERIOD_SECONDS..=LONGEST_PERIOD_SECONDS).contains(&seconds) {
-        return Broken::new();
+    if (MIN_PERIOD_SECONDS..=MAX_PERIOD_SECONDS).contains(&seconds) {
+        return Violations::new();
     }
-    let problem = format!("is {seconds}, wanted {LEAST_PERIOD_SECONDS} to {LONGEST_PERIOD_SECONDS}");
+    let problem = format!("is {seconds}, wanted {MIN_PERIOD_SECONDS} to {MAX_PERIOD_SECONDS}");
     vec![(path(&["matrix", "pod_log_period_seconds"]), problem)]
 }
 
-pub(super) fn deadlines(s: &Settings) -> Broken {
+pub(super) fn deadlines(s: &Settings) -> Violations {
     let run = &s.run;
     let sweep = s.matrix.pod_log_period_seconds.saturating_add(run.sweep_interval_seconds);
     [
@@ -27,8 +27,8 @@ pub(super) fn deadlines(s: &Settings) -> Broken {
         ("verify_timeout_seconds", run.verify_timeout_seconds, sweep.saturating_mul(run.sweeps.saturating_add(1))),
     ]
     .into_iter()
-    .filter(|(_, seconds, least)| s.matrix.probe == Probe::PodLog && seconds < least)
-    .map(|(key, _, least)| (path(&["matrix", "probe"]), format!("is pod-log, which needs `run.{key}` >= {least}")))
+    .filter(|(_, seconds, min)| s.matrix.probe == Probe::PodLog && seconds < min)
+    .map(|(key, _, min)| (path(&["matrix", "probe"]), format!("is pod-log, which needs `run.{key}` >= {min}")))
     .collect()
 }
 
@@ -37,22 +37,22 @@ mod tests {
     use super::*;
 
     #[test]
-    fn no_period_is_shorter_than_the_life_of_a_kept_connection() {
-        for (seconds, broken) in [(94, 1), (95, 0), (600, 0), (601, 1)] {
+    fn period_exceeds_the_idle_connection_timeout() {
+        for (seconds, violations) in [(94, 1), (95, 0), (600, 0), (601, 1)] {
             let mut settings = Settings::default();
             settings.matrix.pod_log_period_seconds = seconds;
-            assert_eq!(period(&settings).len(), broken, "{seconds}");
+            assert_eq!(period(&settings).len(), violations, "{seconds}");
         }
     }
 
     #[test]
-    fn a_run_has_time_for_its_sweeps() {
+    fn timeouts_leave_time_for_sweeps() {
         let rows = [(Probe::PodLog, 250, 500, 0), (Probe::PodLog, 249, 499, 2), (Probe::NodeProxy, 124, 499, 0)];
-        for (probe, start, verify, broken) in rows {
+        for (probe, start, verify, violations) in rows {
             let mut settings = Settings::default();
             settings.matrix.probe = probe;
             (settings.run.start_timeout_seconds, settings.run.verify_timeout_seconds) = (start, verify);
-            assert_eq!(deadlines(&settings).len(), broken, "{probe} {start} {verify}");
+            assert_eq!(deadlines(&settings).len(), violations, "{probe} {start} {verify}");
         }
     }
 }

@@ -1,18 +1,18 @@
 //! What `[[windows]]` must hold.
 
-use super::super::{Length, Settings, Window};
-use super::{Broken, is_dns_label, path};
+use super::super::{Settings, Window, WindowDuration};
+use super::{Violations, is_dns_label, path};
 
 /// Every window for which `problem` has something to say of its `key`.
-fn of_windows<'s>(s: &'s Settings, key: &str, problem: impl Fn(usize, &'s Window) -> Option<String>) -> Broken {
+fn check_windows<'s>(s: &'s Settings, key: &str, problem: impl Fn(usize, &'s Window) -> Option<String>) -> Violations {
     let windows = s.windows.iter().enumerate();
     windows
         .filter_map(|(index, window)| Some((path(&["windows", &index.to_string(), key]), problem(index, window)?)))
         .collect()
 }
 
-pub(super) fn names(s: &Settings) -> Broken {
-    of_windows(s, "name", |index, window| {
+pub(super) fn names(s: &Settings) -> Violations {
+    check_windows(s, "name", |index, window| {
         let name = &window.name;
         let taken = s.windows.iter().take(index).any(|other| other.name == *name);
         match (is_dns_label(name), taken) {
@@ -23,12 +23,12 @@ pub(super) fn names(s: &Settings) -> Broken {
     })
 }
 
-pub(super) fn days(s: &Settings) -> Broken {
-    of_windows(s, "days", |_, window| window.days.is_empty().then(|| "is empty: it would never open".to_owned()))
+pub(super) fn days(s: &Settings) -> Violations {
+    check_windows(s, "days", |_, window| window.days.is_empty().then(|| "is empty: it would never open".to_owned()))
 }
 
-pub(super) fn ends(s: &Settings) -> Broken {
-    of_windows(s, "end", |_, window| match (&window.duration, &window.end) {
+pub(super) fn ends(s: &Settings) -> Violations {
+    check_windows(s, "end", |_, window| match (&window.duration, &window.end) {
         (None, None) => Some("is missing, and so is `duration`".to_owned()),
         (Some(_), Some(_)) => Some("is set beside `duration`: one of them must go".to_owned()),
         (None, Some(end)) if *end == window.start => {
@@ -38,27 +38,27 @@ pub(super) fn ends(s: &Settings) -> Broken {
     })
 }
 
-pub(super) fn lengths(s: &Settings) -> Broken {
-    of_windows(s, "duration", |_, window| {
-        let length = window.duration?;
-        let fits = length >= Length::from_minutes(1) && length <= Window::LONGEST;
-        (!fits).then(|| format!("is {length}, wanted 1m to {}", Window::LONGEST))
+pub(super) fn durations(s: &Settings) -> Violations {
+    check_windows(s, "duration", |_, window| {
+        let duration = window.duration?;
+        let fits = duration >= WindowDuration::from_minutes(1) && duration <= Window::MAX_DURATION;
+        (!fits).then(|| format!("is {duration}, wanted 1m to {}", Window::MAX_DURATION))
     })
 }
 
 /// Windows that touch add up; where all of them together are too short, none ever has room.
-pub(super) fn room(s: &Settings) -> Broken {
-    let Some(lengths) = s.windows.iter().map(Window::usual_length).collect::<Option<Vec<_>>>() else {
-        return Broken::new();
+pub(super) fn total_duration(s: &Settings) -> Violations {
+    let Some(durations) = s.windows.iter().map(Window::nominal_duration).collect::<Option<Vec<_>>>() else {
+        return Violations::new();
     };
-    if lengths.iter().any(|length| *length < Length::from_minutes(1)) {
-        return Broken::new();
+    if durations.iter().any(|duration| *duration < WindowDuration::from_minutes(1)) {
+        return Violations::new();
     }
-    let together: i64 = lengths.iter().map(|length| length.0.as_secs()).fold(0, i64::saturating_add);
+    let together: i64 = durations.iter().map(|duration| duration.0.as_secs()).fold(0, i64::saturating_add);
     let expected = s.expected_duration_seconds;
-    of_windows(s, "start", |index, _| {
+    check_windows(s, "start", |index, _| {
         let short = index == 0 && together < expected;
-        let all = Length::from_minutes(together / 60);
+        let all = WindowDuration::from_minutes(together / 60);
         short.then(|| format!("begins a window of {all}, and `expected_duration_seconds` is {expected}"))
     })
 }
@@ -68,7 +68,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn windows_at_their_boundaries() {
+    fn windows_are_checked_at_their_boundaries() {
         let night = r#"{ name = "night", days = ["fri"], start = "22:00", duration = "6h", zone = "UTC" }"#;
         let with = |from: &str, to: &str| {
             assert!(night.contains(from), "{from}");
@@ -108,12 +108,12 @@ mod tests {
             (with("duration = \"6h\", ", ""), Some("`windows[0].end` is missing, and so is `duration`")),
             (with("duration", "end = \"04:00\", duration"), Some("`windows[0].end` is set beside `duration`")),
         ];
-        for (text, wanted) in rows {
+        for (text, expected) in rows {
             let got = Settings::parse(&format!("windows = [{text}]"), "f");
             let got = got.map_err(|errors| errors.errors[0].message.clone());
-            match wanted {
+            match expected {
                 None => assert!(got.is_ok(), "{text}: {got:?}"),
-                Some(wanted) => assert!(got.as_ref().is_err_and(|got| got.starts_with(wanted)), "{text}: {got:?}"),
+                Some(expected) => assert!(got.as_ref().is_err_and(|got| got.starts_with(expected)), "{text}: {got:?}"),
             }
         }
     }

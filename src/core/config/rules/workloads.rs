@@ -1,23 +1,23 @@
 //! What `[workloads]` and `[[databases]]` must hold.
 
 use super::super::Settings;
-use super::{Broken, is_dns_label, path};
+use super::{Violations, is_dns_label, path};
 
-pub(super) fn databases(s: &Settings) -> Broken {
-    let mut broken = Broken::new();
+pub(super) fn databases(s: &Settings) -> Violations {
+    let mut violations = Violations::new();
     for (index, database) in s.databases.iter().enumerate() {
         for (key, wrong, problem) in [
             ("namespace", !is_dns_label(&database.namespace), "is no namespace"),
             ("pods", database.pods.is_empty(), "is empty"),
             ("instances", database.instances == 0, "is 0"),
         ] {
-            broken.extend(wrong.then(|| (path(&["databases", &index.to_string(), key]), problem.to_owned())));
+            violations.extend(wrong.then(|| (path(&["databases", &index.to_string(), key]), problem.to_owned())));
         }
     }
-    broken
+    violations
 }
 
-pub(super) fn identity_providers(s: &Settings) -> Broken {
+pub(super) fn identity_providers(s: &Settings) -> Violations {
     let empty = s.workloads.identity_providers.iter().enumerate().filter(|(_, labels)| labels.is_empty());
     empty
         .map(|(index, _)| (path(&["workloads", "identity_providers", &index.to_string()]), "is empty".to_owned()))

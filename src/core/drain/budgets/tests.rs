@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::super::testing::{Cluster, budget_document, look, merge, now, pod_document, settings, status};
+use super::super::testing::{Cluster, budget_document, merge, now, pod_document, settings, status, with_view};
 use super::*;
 use crate::facts::{FailureKind, Observation};
 
@@ -15,18 +15,18 @@ fn with(mut over: Value, more: Value) -> Value {
     over
 }
 
-fn told(pod: Value, budgets: Vec<Value>) -> String {
+fn describe_check(pod: Value, budgets: Vec<Value>) -> String {
     let cluster = Cluster { pods: vec![pod_document("web-0", pod)], budgets, ..Cluster::default() };
-    look(&cluster.facts(now()), &settings(""), now(), |view| match leave(&view.entries[0]) {
-        Leave::Unasked => "unasked".to_owned(),
-        Leave::Unhealthy => "unhealthy".to_owned(),
-        Leave::Takes => "takes".to_owned(),
-        Leave::No(why) => format!("no: {}: {}", why.lead(), why.detail()),
+    with_view(&cluster.facts(now()), &settings(""), now(), |view| match check_eviction(&view.entries[0]) {
+        EvictionCheck::Unrestricted => "unasked".to_owned(),
+        EvictionCheck::Unhealthy => "unhealthy".to_owned(),
+        EvictionCheck::UsesBudget => "takes".to_owned(),
+        EvictionCheck::Refused(why) => format!("no: {}: {}", why.summary(), why.detail()),
     })
 }
 
 #[test]
-fn every_budget_is_asked_in_the_order_of_the_server() {
+fn checks_budgets_in_the_api_servers_order() {
     let one = |over: Value| vec![budget_document("web", over)];
     let none = || status(0, 2, 2, 3);
     let policy = |word: &str| json!({"spec": {"unhealthyPodEvictionPolicy": word}});
@@ -151,13 +151,13 @@ fn every_budget_is_asked_in_the_order_of_the_server() {
         ),
         ("not understood, pending", phase("Pending"), one(json!({"status": {"disruptionsAllowed": "1"}})), "unasked"),
     ];
-    for (row, pod, budgets, wanted) in rows {
-        assert_eq!(told(pod, budgets), wanted, "{row}");
+    for (row, pod, budgets, expected) in rows {
+        assert_eq!(describe_check(pod, budgets), expected, "{row}");
     }
 }
 
 #[test]
-fn budgets_that_could_not_be_read_let_nobody_go() {
+fn unreadable_budgets_block_all_evictions() {
     let cluster = Cluster { pods: vec![pod_document("web-0", json!({}))], ..Cluster::default() };
     let later = now() + jiff::SignedDuration::from_secs(31);
     let failed = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".to_owned(), at: now() };
@@ -167,32 +167,32 @@ fn budgets_that_could_not_be_read_let_nobody_go() {
         ("not asked", Observation::NotAsked, "nobody asked"),
         ("old", cluster.facts(now()).pod_disruption_budgets, "the last answer is 31 s old"),
     ];
-    for (row, budgets, wanted) in rows {
+    for (row, budgets, expected) in rows {
         let mut facts = cluster.facts(later);
         facts.pod_disruption_budgets = budgets;
-        let found = look(&facts, &settings(""), later, |view| leave(&view.entries[0]));
-        let wanted = Refusal::Unknown(format!("PodDisruptionBudgets could not be read: {wanted}"));
-        assert_eq!(found, Leave::No(wanted), "{row}");
+        let found = with_view(&facts, &settings(""), later, |view| check_eviction(&view.entries[0]));
+        let expected = Refusal::Unknown(format!("PodDisruptionBudgets could not be read: {expected}"));
+        assert_eq!(found, EvictionCheck::Refused(expected), "{row}");
     }
 }
 
 /// `verdict (rounds): why | advice`
 fn verdict(pods: Vec<Value>, budgets: Vec<Value>) -> String {
     let cluster = Cluster { pods, budgets, ..Cluster::default() };
-    look(&cluster.facts(now()), &settings(""), now(), |view| {
-        let told = looks(view).into_iter().map(|one| {
+    with_view(&cluster.facts(now()), &settings(""), now(), |view| {
+        let lines = summaries(view).into_iter().map(|one| {
             let rounds = one.rounds.map_or_else(|| "-".to_owned(), |rounds| rounds.to_string());
             format!("{} ({rounds}): {} | {}", one.verdict, one.why, one.advice)
         });
-        told.collect::<Vec<_>>().join("\n")
+        lines.collect::<Vec<_>>().join("\n")
     })
 }
 
 #[test]
-fn each_budget_has_a_verdict_and_what_helps() {
+fn each_budget_has_a_verdict_and_a_remedy() {
     let web =
         |count: usize| -> Vec<Value> { (0..count).map(|n| pod_document(&format!("web-{n}"), json!({}))).collect() };
-    let sick = || vec![pod_document("web-0", json!({})), pod_document("web-1", unready())];
+    let unhealthy = || vec![pod_document("web-0", json!({})), pod_document("web-1", unready())];
     let one = |over: Value| vec![budget_document("web", over)];
     let says = |spec: Value, over: Value| one(with(over, json!({"spec": spec})));
     let labelled = |labels: Value| vec![pod_document("db-1", json!({"metadata": {"labels": labels}}))];
@@ -248,7 +248,7 @@ fn each_budget_has_a_verdict_and_what_helps() {
         ),
         (
             "sick here",
-            sick(),
+            unhealthy(),
             one(status(0, 1, 2, 3)),
             "now (-): 2 of its 3 pods are not healthy, and it needs 2; not Ready here: shop/web-1 | it lets go again once they are",
         ),
@@ -279,7 +279,7 @@ fn each_budget_has_a_verdict_and_what_helps() {
         ),
         ("no pod of it here", web(1), selects(json!({"app": "db"}), json!({})), ""),
     ];
-    for (row, pods, budgets, wanted) in rows {
-        assert_eq!(verdict(pods, budgets), wanted, "{row}");
+    for (row, pods, budgets, expected) in rows {
+        assert_eq!(verdict(pods, budgets), expected, "{row}");
     }
 }

@@ -3,28 +3,33 @@
 use jiff::SignedDuration;
 use serde_json::{Value, json};
 
-use super::super::answer::{Answer, Answered};
-use super::super::testing::{Cluster, budget_document, look, now, of_set, pod_document, settings, status, workload};
+use super::super::eviction::{EvictionResponse, EvictionResult};
+use super::super::testing::{
+    Cluster, budget_document, now, pod_document, settings, stateful_pod, status, with_view, workload,
+};
 use super::*;
 use crate::config::Settings;
 
-mod back;
+mod rescheduled;
 
 /// The names that are asked, then who waits for what.
-fn told(found: &Next) -> String {
-    let asked: Vec<&str> = found.send.iter().map(|one| one.name.as_str()).collect();
-    let waits =
-        found.waiting.iter().filter(|one| one.why != Wait::Asked).map(|one| format!("{} {}", one.name, one.why));
-    format!("[{}] {}", asked.join(" "), waits.collect::<Vec<_>>().join("; "))
+fn describe(found: &DrainStep) -> String {
+    let evicted: Vec<&str> = found.send.iter().map(|one| one.name.as_str()).collect();
+    let waits = found
+        .waiting
+        .iter()
+        .filter(|one| one.why != WaitReason::Evicting)
+        .map(|one| format!("{} {}", one.name, one.why));
+    format!("[{}] {}", evicted.join(" "), waits.collect::<Vec<_>>().join("; "))
 }
 
-fn decide(cluster: &Cluster, answers: &Answers, seconds: i64) -> Next {
-    decide_with(cluster, &settings(""), answers, seconds)
+fn decide(cluster: &Cluster, history: &EvictionHistory, seconds: i64) -> DrainStep {
+    decide_with(cluster, &settings(""), history, seconds)
 }
 
-fn decide_with(cluster: &Cluster, settings: &Settings, answers: &Answers, seconds: i64) -> Next {
+fn decide_with(cluster: &Cluster, settings: &Settings, history: &EvictionHistory, seconds: i64) -> DrainStep {
     let at = later(seconds);
-    look(&cluster.facts(at), settings, at, |view| next(view, answers, at))
+    with_view(&cluster.facts(at), settings, at, |view| next_step(view, history, at))
 }
 
 fn later(seconds: i64) -> Timestamp {
@@ -43,17 +48,17 @@ fn labelled(name: &str, labels: Value) -> Value {
     pod_document(name, json!({"metadata": {"labels": labels}}))
 }
 
-fn ending(name: &str, seconds: i64) -> Value {
+fn terminating(name: &str, seconds: i64) -> Value {
     pod_document(name, json!({"metadata": {"deletionTimestamp": later(seconds).to_string()}}))
 }
 
-fn answered(found: &Next, name: &str, answer: Answer, seconds: i64) -> Answered {
+fn result_for(found: &DrainStep, name: &str, response: EvictionResponse, seconds: i64) -> EvictionResult {
     let eviction = found.send.iter().find(|one| one.name == name).expect("it was asked").clone();
-    Answered { eviction, answer, at: later(seconds) }
+    EvictionResult { eviction, response, at: later(seconds) }
 }
 
 #[test]
-fn who_is_asked_and_who_waits_for_what() {
+fn selects_evictions_and_wait_reasons() {
     let critical = |name: &str| {
         pod_document(
             name,
@@ -86,10 +91,10 @@ fn who_is_asked_and_who_waits_for_what() {
         ("as many as the budget allows", cluster(vec![web("a"), web("b")], vec![budget_document("web", json!({}))]), "[a] b waits for its turn in budget shop/web".into()),
         ("none that must be refused", cluster(vec![web("a"), other("b")], none()), format!("[b] a {blocked}")),
         ("not while the budget is being processed", cluster(vec![web("a")], vec![budget_document("web", json!({"metadata": {"generation": 2}}))]), "[] a is blocked by budget shop/web: which was changed and is not computed yet".into()),
-        ("one that ends", cluster(vec![ending("a", 20), web("b")], vec![]), "[b] a is ending, due 2026-11-30T01:00:20Z".into()),
+        ("one that ends", cluster(vec![terminating("a", 20), web("b")], vec![]), "[b] a is ending, due 2026-11-30T01:00:20Z".into()),
         ("one on another node is none of ours", cluster(vec![pod_document("a", json!({"spec": {"nodeName": "n2"}})), web("b")], vec![]), "[b] ".into()),
         ("critical ones wait for the others", cluster(vec![critical("dns"), web("a")], vec![]), "[a] dns waits for the pods before it (ordinary)".into()),
-        ("also while those are ending", cluster(vec![critical("dns"), ending("a", 20)], vec![]), "[] a is ending, due 2026-11-30T01:00:20Z; dns waits for the pods before it (ordinary)".into()),
+        ("also while those are ending", cluster(vec![critical("dns"), terminating("a", 20)], vec![]), "[] a is ending, due 2026-11-30T01:00:20Z; dns waits for the pods before it (ordinary)".into()),
         ("but not while only a budget holds them", cluster(vec![critical("dns"), web("a")], none()), "[dns] a ".to_owned() + blocked),
         ("storage comes after that", cluster(vec![storage(), critical("dns")], vec![]), "[dns] im waits for the pods before it (critical)".into()),
         ("our own pod comes last, whatever holds the others", cluster(vec![own(), web("a")], none()), format!("[] a {blocked}; maint-0 waits for the pods before it (ordinary)")),
@@ -101,19 +106,19 @@ fn who_is_asked_and_who_waits_for_what() {
         ("one database cluster at a time", cluster(vec![database("x-1", "x"), database("x-2", "x"), database("y-1", "y")], vec![]), "[x-1 x-2] y-1 waits for database cluster shop/x".into()),
         ("two budgets", cluster(vec![web("a")], vec![budget_document("web", json!({})), budget_document("web2", json!({}))]), "[] a is blocked by more than one budget (shop/web, shop/web2): the API server refuses every eviction then".into()),
     ];
-    for (row, cluster, wanted) in rows {
-        assert_eq!(told(&decide(&cluster, &Answers::default(), 0)), wanted, "{row}");
+    for (row, cluster, expected) in rows {
+        assert_eq!(describe(&decide(&cluster, &EvictionHistory::default(), 0)), expected, "{row}");
     }
 }
 
 #[test]
-fn a_pod_whose_time_is_over_is_told_with_what_keeps_it() {
+fn reports_why_an_overdue_pod_remains() {
     let finalizer = pod_document(
         "a",
         json!({"metadata": {"deletionTimestamp": "2026-11-30T01:00:00Z", "finalizers": ["example.com/x"]}}),
     );
     let rows: Vec<(&str, Value, bool, i64, &str)> = vec![
-        ("not yet", ending("a", 0), true, 59, "a is ending, due 2026-11-30T01:00:00Z"),
+        ("not yet", terminating("a", 0), true, 59, "a is ending, due 2026-11-30T01:00:00Z"),
         ("a finalizer, in its time", finalizer.clone(), true, -1, "a is ending, due 2026-11-30T01:00:00Z"),
         (
             "a finalizer, past its time",
@@ -124,7 +129,7 @@ fn a_pod_whose_time_is_over_is_told_with_what_keeps_it() {
         ),
         (
             "a minute",
-            ending("a", 0),
+            terminating("a", 0),
             true,
             60,
             "a is stuck: it should have ended by 2026-11-30T01:00:00Z: its containers do not end, or their volumes are not unmounted",
@@ -138,7 +143,7 @@ fn a_pod_whose_time_is_over_is_told_with_what_keeps_it() {
         ),
         (
             "a silent kubelet",
-            ending("a", 0),
+            terminating("a", 0),
             false,
             60,
             "a is stuck: it should have ended by 2026-11-30T01:00:00Z: the node's kubelet is silent: nothing ends it, and whether it still runs is not known",
@@ -151,158 +156,170 @@ fn a_pod_whose_time_is_over_is_told_with_what_keeps_it() {
             "a is stuck: it should have ended by 2026-11-30T01:00:00Z: it has the finalizers example.com/x, and the node's kubelet is silent: nothing ends it, and whether it still runs is not known",
         ),
     ];
-    for (row, pod, ready, seconds, wanted) in rows {
+    for (row, pod, ready, seconds, expected) in rows {
         let cluster = Cluster { pods: vec![pod], node_ready: Some(ready), ..Cluster::default() };
-        let found = decide(&cluster, &Answers::default(), seconds);
-        assert_eq!(told(&found), format!("[] {wanted}"), "{row}");
+        let found = decide(&cluster, &EvictionHistory::default(), seconds);
+        assert_eq!(describe(&found), format!("[] {expected}"), "{row}");
     }
-    let found = decide(&cluster(vec![ending("a", 20)], vec![]), &Answers::default(), 0);
+    let found = decide(&cluster(vec![terminating("a", 20)], vec![]), &EvictionHistory::default(), 0);
     assert_eq!(found.wake_at, Some(later(80)), "it is looked at when it would be stuck");
 }
 
 /// An answer, and whether the same is asked again so many seconds later.
-type Held = (Answer, &'static [(i64, bool)]);
+type RetryCase = (EvictionResponse, &'static [(i64, bool)]);
 
 #[test]
-fn each_answer_holds_its_pod_for_as_long_as_it_should() {
+fn each_response_has_its_backoff() {
     let message = || "no".to_owned();
-    let rows: Vec<(&str, Held)> = vec![
-        ("accepted, and the list lags", (Answer::Accepted, &[(0, false), (4, false), (5, true)])),
-        ("gone, and the list lags", (Answer::Gone, &[(4, false), (5, true)])),
-        ("throttled", (Answer::Throttled { retry_after_seconds: None }, &[(0, false), (1, true)])),
-        ("throttled for a time", (Answer::Throttled { retry_after_seconds: Some(7) }, &[(6, false), (7, true)])),
+    let rows: Vec<(&str, RetryCase)> = vec![
+        ("accepted, and the list lags", (EvictionResponse::Accepted, &[(0, false), (4, false), (5, true)])),
+        ("gone, and the list lags", (EvictionResponse::Gone, &[(4, false), (5, true)])),
+        ("throttled", (EvictionResponse::Throttled { retry_after_seconds: None }, &[(0, false), (1, true)])),
+        (
+            "throttled for a time",
+            (EvictionResponse::Throttled { retry_after_seconds: Some(7) }, &[(6, false), (7, true)]),
+        ),
         (
             "throttled for far too long a time",
-            (Answer::Throttled { retry_after_seconds: Some(9_999) }, &[(59, false), (60, true)]),
+            (EvictionResponse::Throttled { retry_after_seconds: Some(9_999) }, &[(59, false), (60, true)]),
         ),
-        ("conflict", (Answer::UidConflict, &[(0, false), (1, true)])),
-        ("its namespace ends", (Answer::NamespaceTerminating, &[(0, false), (3_600, false)])),
-        ("two budgets that are not seen here", (Answer::TwoBudgets { message: message() }, &[(29, false), (30, true)])),
-        ("a webhook", (Answer::WebhookDenied { message: message() }, &[(9, false), (10, true)])),
-        ("transient", (Answer::Transient { message: message() }, &[(0, false), (1, true)])),
-        ("unknown is no success", (Answer::Unknown { message: message() }, &[(0, false), (1, true)])),
+        ("conflict", (EvictionResponse::UidConflict, &[(0, false), (1, true)])),
+        ("its namespace ends", (EvictionResponse::NamespaceTerminating, &[(0, false), (3_600, false)])),
+        (
+            "two budgets that are not seen here",
+            (EvictionResponse::TwoBudgets { message: message() }, &[(29, false), (30, true)]),
+        ),
+        ("a webhook", (EvictionResponse::WebhookDenied { message: message() }, &[(9, false), (10, true)])),
+        ("transient", (EvictionResponse::Transient { message: message() }, &[(0, false), (1, true)])),
+        ("unknown is no success", (EvictionResponse::Unknown { message: message() }, &[(0, false), (1, true)])),
         (
             "a budget that is not seen here",
             (
-                Answer::RefusedByBudget { budget: None, message: message(), retry_after_seconds: None },
+                EvictionResponse::RefusedByBudget { budget: None, message: message(), retry_after_seconds: None },
                 &[(4, false), (5, true)],
             ),
         ),
     ];
     let cluster = cluster(vec![web("a")], vec![]);
-    for (row, (answer, later_on)) in rows {
-        let mut answers = Answers::default();
-        answers.note(answered(&decide(&cluster, &answers, 0), "a", answer, 0));
+    for (row, (response, later_on)) in rows {
+        let mut history = EvictionHistory::default();
+        history.record(result_for(&decide(&cluster, &history, 0), "a", response, 0));
         for (seconds, again) in later_on {
-            let found = decide(&cluster, &answers, *seconds);
-            assert_eq!(!found.send.is_empty(), *again, "{row} after {seconds} s: {}", told(&found));
+            let found = decide(&cluster, &history, *seconds);
+            assert_eq!(!found.send.is_empty(), *again, "{row} after {seconds} s: {}", describe(&found));
         }
     }
 }
 
 #[test]
-fn waits_grow_while_the_answer_stays_the_same() {
-    let rows: Vec<(&str, Answer, &[i64])> = vec![
-        ("webhook", Answer::WebhookDenied { message: "no".to_owned() }, &[10, 20, 40, 60, 60]),
-        ("transient", Answer::Transient { message: "no".to_owned() }, &[1, 1, 1, 2, 4, 5, 5]),
+fn backoff_grows_for_repeated_responses() {
+    let rows: Vec<(&str, EvictionResponse, &[i64])> = vec![
+        ("webhook", EvictionResponse::WebhookDenied { message: "no".to_owned() }, &[10, 20, 40, 60, 60]),
+        ("transient", EvictionResponse::Transient { message: "no".to_owned() }, &[1, 1, 1, 2, 4, 5, 5]),
         (
             "budget",
-            Answer::RefusedByBudget { budget: None, message: "no".to_owned(), retry_after_seconds: None },
+            EvictionResponse::RefusedByBudget { budget: None, message: "no".to_owned(), retry_after_seconds: None },
             &[5, 10, 20, 30, 30],
         ),
     ];
     let cluster = cluster(vec![web("a")], vec![]);
-    for (row, answer, waits) in rows {
-        let (mut answers, mut at) = (Answers::default(), 0);
-        let mut found = decide(&cluster, &answers, at);
+    for (row, response, waits) in rows {
+        let (mut history, mut at) = (EvictionHistory::default(), 0);
+        let mut found = decide(&cluster, &history, at);
         for wait in waits {
-            answers.note(answered(&found, "a", answer.clone(), at));
-            let early = decide(&cluster, &answers, at + wait - 1);
+            history.record(result_for(&found, "a", response.clone(), at));
+            let early = decide(&cluster, &history, at + wait - 1);
             assert!(early.send.is_empty() || *wait == 1, "{row}: {wait} s are not over");
             at += wait;
-            found = decide(&cluster, &answers, at);
-            assert_eq!(told(&found), "[a] ", "{row}: after {wait} s");
+            found = decide(&cluster, &history, at);
+            assert_eq!(describe(&found), "[a] ", "{row}: after {wait} s");
         }
         // Another answer begins anew.
-        answers.note(answered(&found, "a", Answer::UidConflict, at));
-        assert_eq!(told(&decide(&cluster, &answers, at + 1)), "[a] ", "{row}: another answer");
+        history.record(result_for(&found, "a", EvictionResponse::UidConflict, at));
+        assert_eq!(describe(&decide(&cluster, &history, at + 1)), "[a] ", "{row}: another answer");
     }
 }
 
 #[test]
-fn waits_grow_where_failures_take_turns() {
-    let (cluster, mut answers) = (cluster(vec![web("a")], vec![]), Answers::default());
-    let found = decide(&cluster, &answers, 0);
+fn backoff_grows_for_alternating_failures() {
+    let (cluster, mut history) = (cluster(vec![web("a")], vec![]), EvictionHistory::default());
+    let found = decide(&cluster, &history, 0);
     for _ in 0..6 {
-        answers.note(answered(&found, "a", Answer::UidConflict, 0));
-        answers.note(answered(&found, "a", Answer::Transient { message: "no".to_owned() }, 0));
+        history.record(result_for(&found, "a", EvictionResponse::UidConflict, 0));
+        history.record(result_for(&found, "a", EvictionResponse::Transient { message: "no".to_owned() }, 0));
     }
-    assert!(decide(&cluster, &answers, 4).send.is_empty());
-    assert_eq!(told(&decide(&cluster, &answers, 5)), "[a] ");
+    assert!(decide(&cluster, &history, 4).send.is_empty());
+    assert_eq!(describe(&decide(&cluster, &history, 5)), "[a] ");
 }
 
 #[test]
-fn after_a_refusal_the_lane_waits_until_its_budget_changes() {
-    let refused = Answer::RefusedByBudget {
+fn refused_queue_waits_until_its_budget_changes() {
+    let refused = EvictionResponse::RefusedByBudget {
         budget: Some("web".to_owned()),
         message: "The disruption budget web needs 2 healthy pods and has 2 currently".to_owned(),
         retry_after_seconds: None,
     };
     let mut cluster = cluster(vec![web("a"), web("b")], vec![budget_document("web", status(2, 4, 2, 4))]);
-    let mut answers = Answers::default();
-    let first = decide(&cluster, &answers, 0);
-    assert_eq!(told(&first), "[a b] ");
-    answers.note(answered(&first, "a", refused.clone(), 0));
-    let held = decide(&cluster, &answers, 1);
+    let mut history = EvictionHistory::default();
+    let first = decide(&cluster, &history, 0);
+    assert_eq!(describe(&first), "[a b] ");
+    history.record(result_for(&first, "a", refused.clone(), 0));
+    let held = decide(&cluster, &history, 1);
     let why = "was refused by budget web: The disruption budget web needs 2 healthy pods and has 2 currently";
-    assert_eq!(told(&held), format!("[] a {why}; b {why}"), "the whole lane");
+    assert_eq!(describe(&held), format!("[] a {why}; b {why}"), "the whole lane");
     assert_eq!(held.wake_at, Some(later(5)), "and is looked at again in any case");
     cluster.budgets[0]["metadata"]["resourceVersion"] = json!("2");
-    assert_eq!(told(&decide(&cluster, &answers, 1)), "[a b] ", "the budget changed");
+    assert_eq!(describe(&decide(&cluster, &history, 1)), "[a b] ", "the budget changed");
     cluster.budgets[0]["metadata"]["resourceVersion"] = json!("1");
-    assert_eq!(told(&decide(&cluster, &answers, 5)), "[a b] ", "it did not, and the time is over");
-    let processed =
-        Answer::RefusedByBudget { budget: None, message: "processed".to_owned(), retry_after_seconds: Some(10) };
-    let mut answers = Answers::default();
-    answers.note(answered(&first, "a", processed, 0));
-    assert!(decide(&cluster, &answers, 9).send.is_empty(), "the server said 10 s");
-    assert_eq!(told(&decide(&cluster, &answers, 10)), "[a b] ");
+    assert_eq!(describe(&decide(&cluster, &history, 5)), "[a b] ", "it did not, and the time is over");
+    let processed = EvictionResponse::RefusedByBudget {
+        budget: None,
+        message: "processed".to_owned(),
+        retry_after_seconds: Some(10),
+    };
+    let mut history = EvictionHistory::default();
+    history.record(result_for(&first, "a", processed, 0));
+    assert!(decide(&cluster, &history, 9).send.is_empty(), "the server said 10 s");
+    assert_eq!(describe(&decide(&cluster, &history, 10)), "[a b] ");
     // Another lane does not wait.
     let mut both = cluster.clone();
     both.pods.push(labelled("c", json!({"app": "other"})));
-    let mut answers = Answers::default();
-    answers.note(answered(&first, "a", refused, 0));
-    assert!(told(&decide(&both, &answers, 1)).starts_with("[c] "));
+    let mut history = EvictionHistory::default();
+    history.record(result_for(&first, "a", refused, 0));
+    assert!(describe(&decide(&both, &history, 1)).starts_with("[c] "));
 }
 
 #[test]
-fn what_was_accepted_or_is_on_its_way_is_not_allowed_twice() {
+fn accepted_and_in_flight_evictions_count_against_the_budget() {
     let cluster = cluster(vec![web("a"), web("b"), web("c")], vec![budget_document("web", status(2, 4, 2, 4))]);
-    let mut answers = Answers::default();
-    let first = decide(&cluster, &answers, 0);
-    assert_eq!(told(&first), "[a b] c waits for its turn in budget shop/web");
-    answers.sent(&first.send[0]);
-    let flying = decide(&cluster, &answers, 1);
-    assert_eq!(told(&flying), "[b] a is asked to go; c waits for its turn in budget shop/web");
+    let mut history = EvictionHistory::default();
+    let first = decide(&cluster, &history, 0);
+    assert_eq!(describe(&first), "[a b] c waits for its turn in budget shop/web");
+    history.sent(&first.send[0]);
+    let flying = decide(&cluster, &history, 1);
+    assert_eq!(describe(&flying), "[b] a is asked to go; c waits for its turn in budget shop/web");
     // Accepted after the budget was read: it does not show it.
-    answers.note(answered(&first, "a", Answer::Accepted, 1));
-    assert_eq!(told(&decide(&cluster, &answers, 1)), "[b] a was asked to go; c waits for its turn in budget shop/web");
+    history.record(result_for(&first, "a", EvictionResponse::Accepted, 1));
+    assert_eq!(
+        describe(&decide(&cluster, &history, 1)),
+        "[b] a was asked to go; c waits for its turn in budget shop/web"
+    );
     // Read since: what it allows now is what is left.
-    assert_eq!(told(&decide(&cluster, &answers, 2)), "[b c] a was asked to go");
-    answers.sent(&first.send[1]);
-    answers.not_sent(&first.send[1]);
-    assert_eq!(told(&decide(&cluster, &answers, 2)), "[b c] a was asked to go", "it was not sent after all");
+    assert_eq!(describe(&decide(&cluster, &history, 2)), "[b c] a was asked to go");
+    history.sent(&first.send[1]);
+    history.not_sent(&first.send[1]);
+    assert_eq!(describe(&decide(&cluster, &history, 2)), "[b c] a was asked to go", "it was not sent after all");
 }
 
 #[test]
-fn a_stateful_set_gives_one_pod_at_a_time() {
+fn evicts_stateful_set_pods_one_at_a_time() {
     let set = |replicas: i64, ready: i64, version: &str| {
         let mut set = workload("db", replicas, ready);
         set["metadata"]["resourceVersion"] = json!(version);
         vec![set]
     };
     let with = |pods: Vec<Value>, stateful_sets: Vec<Value>| Cluster { pods, stateful_sets, ..Cluster::default() };
-    let both = || vec![of_set("db", 0), of_set("db", 1)];
+    let both = || vec![stateful_pod("db", 0), stateful_pod("db", 1)];
     let with_status = |status: Value| {
         let mut sets = set(3, 3, "1");
         for (key, value) in status.as_object().expect("a map") {
@@ -315,7 +332,7 @@ fn a_stateful_set_gives_one_pod_at_a_time() {
         with_status(json!({"currentReplicas": 1, "updatedReplicas": 2, "currentRevision": "a", "updateRevision": "b"}))
     };
     let of_kruise = |set: &str, ordinal: usize| {
-        let mut pod = of_set(set, ordinal);
+        let mut pod = stateful_pod(set, ordinal);
         pod["metadata"]["ownerReferences"][0]["apiVersion"] = json!("apps.kruise.io/v1beta1");
         pod
     };
@@ -334,16 +351,16 @@ fn a_stateful_set_gives_one_pod_at_a_time() {
         ),
         (
             "the first is not Ready elsewhere yet",
-            with(vec![of_set("db", 1)], set(3, 2, "2")),
+            with(vec![stateful_pod("db", 1)], set(3, 2, "2")),
             "[] db-1 waits for StatefulSet db: 1 of 2 pods on other nodes are Ready",
         ),
-        ("it is", with(vec![of_set("db", 1)], set(3, 3, "3")), "[db-1] "),
+        ("it is", with(vec![stateful_pod("db", 1)], set(3, 3, "3")), "[db-1] "),
         (
             "one ends on another node, and is Ready still",
-            with(vec![of_set("db", 0)], leaving_elsewhere()),
+            with(vec![stateful_pod("db", 0)], leaving_elsewhere()),
             "[] db-0 waits for StatefulSet db: 1 of 2 pods on other nodes are Ready",
         ),
-        ("it is rolled out", with(vec![of_set("db", 0)], rolled_out()), "[db-0] "),
+        ("it is rolled out", with(vec![stateful_pod("db", 0)], rolled_out()), "[db-0] "),
         (
             "of another API group",
             with(vec![of_kruise("db", 1)], vec![]),
@@ -351,43 +368,46 @@ fn a_stateful_set_gives_one_pod_at_a_time() {
         ),
         ("it was deleted", with(both(), vec![]), "[db-0] db-1 waits for StatefulSet db: another pod of it goes first"),
     ];
-    for (row, cluster, wanted) in rows {
-        assert_eq!(told(&decide(&cluster, &Answers::default(), 0)), wanted, "{row}");
+    for (row, cluster, expected) in rows {
+        assert_eq!(describe(&decide(&cluster, &EvictionHistory::default(), 0)), expected, "{row}");
     }
     // The status is that of before the eviction: the pod that is gone counts as Ready still.
-    let mut answers = Answers::default();
-    let first = decide(&with(both(), set(3, 3, "1")), &answers, 0);
-    answers.note(answered(&first, "db-0", Answer::Accepted, 0));
-    let gone = with(vec![of_set("db", 1)], set(3, 3, "1"));
+    let mut history = EvictionHistory::default();
+    let first = decide(&with(both(), set(3, 3, "1")), &history, 0);
+    history.record(result_for(&first, "db-0", EvictionResponse::Accepted, 0));
+    let gone = with(vec![stateful_pod("db", 1)], set(3, 3, "1"));
     assert_eq!(
-        told(&decide(&gone, &answers, 9)),
+        describe(&decide(&gone, &history, 9)),
         "[] db-1 waits for StatefulSet db: its status is older than the last eviction"
     );
-    assert_eq!(told(&decide(&with(vec![of_set("db", 1)], set(3, 3, "4")), &answers, 9)), "[db-1] ");
+    assert_eq!(describe(&decide(&with(vec![stateful_pod("db", 1)], set(3, 3, "4")), &history, 9)), "[db-1] ");
     // An answer that says nothing: it may have gone, until a newer list says otherwise.
-    let mut answers = Answers::default();
-    answers.note(answered(&first, "db-0", Answer::Transient { message: "reset".to_owned() }, 1));
+    let mut history = EvictionHistory::default();
+    history.record(result_for(&first, "db-0", EvictionResponse::Transient { message: "reset".to_owned() }, 1));
     assert_eq!(
-        told(&decide(&with(both(), set(3, 3, "1")), &answers, 1)),
+        describe(&decide(&with(both(), set(3, 3, "1")), &history, 1)),
         "[] db-0 was not evicted: reset; db-1 waits for StatefulSet db: another pod of it goes first"
     );
     // A rule lets them go together.
     let force = settings("[[drain.rules]]\nname = \"db\"\npods = \"app=db\"\nforce = true\n");
-    assert_eq!(told(&decide_with(&with(both(), set(3, 2, "1")), &force, &Answers::default(), 0)), "[db-0 db-1] ");
+    assert_eq!(
+        describe(&decide_with(&with(both(), set(3, 2, "1")), &force, &EvictionHistory::default(), 0)),
+        "[db-0 db-1] "
+    );
     // With a budget it is the budget that says how many.
     let mut budgeted = with(both(), set(3, 3, "1"));
     budgeted.budgets = vec![budget_document(
         "db",
         json!({"spec": {"selector": {"matchLabels": {"app": "db"}}}, "status": {"disruptionsAllowed": 2}}),
     )];
-    assert_eq!(told(&decide(&budgeted, &Answers::default(), 0)), "[db-0 db-1] ");
+    assert_eq!(describe(&decide(&budgeted, &EvictionHistory::default(), 0)), "[db-0 db-1] ");
 }
 
 /// Of two nodes that are drained at the same time one gives its pods of a StatefulSet after the other.
 #[test]
-fn while_another_node_is_drained_first_its_pods_of_a_stateful_set_go_first() {
+fn concurrent_drains_evict_stateful_set_pods_in_turn() {
     let of = |replicas: i64, budgets: Vec<Value>| Cluster {
-        pods: vec![of_set("db", 0), web("web-0")],
+        pods: vec![stateful_pod("db", 0), web("web-0")],
         stateful_sets: vec![workload("db", replicas, replicas)],
         budgets,
         ..Cluster::default()
@@ -407,22 +427,22 @@ fn while_another_node_is_drained_first_its_pods_of_a_stateful_set_go_first() {
         ("a budget counts for both", Some("n2"), "", of(2, vec![budget_document("db", selects)]), "[db-0 web-0] "),
         ("a rule lets them go together", Some("n2"), force, of(2, vec![]), "[db-0 web-0] "),
     ];
-    for (row, first, rule, cluster, wanted) in rows {
-        let found = look(&cluster.facts(now()), &settings(rule), now(), |view| {
+    for (row, first, rule, cluster, expected) in rows {
+        let found = with_view(&cluster.facts(now()), &settings(rule), now(), |view| {
             let mut view = view.clone();
-            view.sets_after = first.map(str::to_owned);
-            next(&view, &Answers::default(), now())
+            view.earlier_drain = first.map(str::to_owned);
+            next_step(&view, &EvictionHistory::default(), now())
         });
-        assert_eq!(told(&found), wanted, "{row}");
+        assert_eq!(describe(&found), expected, "{row}");
     }
 }
 
 /// A replacement without a node is the reason that is told, whether a budget or the StatefulSet itself holds the next pod.
 #[test]
-fn a_replacement_that_cannot_be_scheduled_is_the_reason_that_is_told() {
+fn reports_an_unschedulable_replacement() {
     let says = "0/3 nodes are available: 1 node(s) were unschedulable, 2 node(s) had volume node affinity conflict.";
     let pending = |name: &str, set: &str, over: Value| {
-        let mut pod = of_set(set, 0);
+        let mut pod = stateful_pod(set, 0);
         pod["metadata"]["name"] = json!(name);
         pod["metadata"]["uid"] = json!("uid-of-its-own");
         pod["spec"] = json!({});
@@ -432,7 +452,7 @@ fn a_replacement_that_cannot_be_scheduled_is_the_reason_that_is_told() {
         pod
     };
     let of = |unscheduled: Vec<Value>, budgets: Vec<Value>| Cluster {
-        pods: vec![of_set("db", 1)],
+        pods: vec![stateful_pod("db", 1)],
         stateful_sets: vec![workload("db", 2, 1)],
         budgets,
         unscheduled,
@@ -475,73 +495,80 @@ fn a_replacement_that_cannot_be_scheduled_is_the_reason_that_is_told() {
             plain.to_owned(),
         ),
     ];
-    for (row, cluster, wanted) in rows {
-        assert_eq!(told(&decide(&cluster, &Answers::default(), 0)), wanted, "{row}");
+    for (row, cluster, expected) in rows {
+        assert_eq!(describe(&decide(&cluster, &EvictionHistory::default(), 0)), expected, "{row}");
     }
     // What could not be read explains nothing, and lets nobody go.
     let mut facts = of(vec![], vec![]).facts(now());
     facts.unscheduled_pods = crate::facts::Observation::NotAsked;
-    assert_eq!(told(&look(&facts, &settings(""), now(), |view| next(view, &Answers::default(), now()))), plain);
+    assert_eq!(
+        describe(&with_view(&facts, &settings(""), now(), |view| next_step(view, &EvictionHistory::default(), now()))),
+        plain
+    );
 }
 
 #[test]
-fn stateful_sets_that_could_not_be_read_give_no_pod() {
-    let mut facts = Cluster { pods: vec![of_set("db", 0)], ..Cluster::default() }.facts(now());
+fn unreadable_stateful_sets_block_their_pods() {
+    let mut facts = Cluster { pods: vec![stateful_pod("db", 0)], ..Cluster::default() }.facts(now());
     facts.stateful_sets = crate::facts::Observation::NotAsked;
-    let found = look(&facts, &settings(""), now(), |view| next(view, &Answers::default(), now()));
-    assert_eq!(told(&found), "[] db-0 waits for StatefulSet db: it could not be read");
+    let found = with_view(&facts, &settings(""), now(), |view| next_step(view, &EvictionHistory::default(), now()));
+    assert_eq!(describe(&found), "[] db-0 waits for StatefulSet db: it could not be read");
 }
 
 #[test]
-fn what_no_try_can_change_ends_the_drain() {
+fn permanent_errors_end_the_drain() {
     let cluster = cluster(vec![web("a"), web("b")], vec![]);
-    for (answer, wanted) in [
-        (Answer::Forbidden { message: "no right".to_owned() }, "maint may not evict: no right"),
-        (Answer::Invalid { message: "odd".to_owned() }, "the API server does not accept the eviction: odd"),
+    for (response, expected) in [
+        (EvictionResponse::Forbidden { message: "no right".to_owned() }, "maint may not evict: no right"),
+        (EvictionResponse::Invalid { message: "odd".to_owned() }, "the API server does not accept the eviction: odd"),
     ] {
-        let mut answers = Answers::default();
-        let first = decide(&cluster, &answers, 0);
-        answers.note(answered(&first, "a", answer.clone(), 0));
-        let found = decide(&cluster, &answers, 60);
-        if matches!(answer, Answer::Forbidden { .. }) {
+        let mut history = EvictionHistory::default();
+        let first = decide(&cluster, &history, 0);
+        history.record(result_for(&first, "a", response.clone(), 0));
+        let found = decide(&cluster, &history, 60);
+        if matches!(response, EvictionResponse::Forbidden { .. }) {
             // An API server that has just begun may not know its rights yet.
-            assert_eq!((&found.fatal, told(&found).as_str()), (&None, "[a b] "));
+            assert_eq!((&found.fatal, describe(&found).as_str()), (&None, "[a b] "));
         }
-        answers.note(answered(&first, "a", answer, 61));
-        let found = decide(&cluster, &answers, 120);
-        assert_eq!((found.fatal.as_deref(), found.send.len()), (Some(wanted), 0));
+        history.record(result_for(&first, "a", response, 61));
+        let found = decide(&cluster, &history, 120);
+        assert_eq!((found.fatal.as_deref(), found.send.len()), (Some(expected), 0));
     }
 }
 
 #[test]
-fn grace_and_basis_are_handed_on() {
+fn eviction_carries_grace_period_and_basis() {
     let rule = settings("[[drain.rules]]\nname = \"quick\"\npods = \"app=web\"\ngrace_seconds = 5\n");
     let cluster = cluster(vec![web("a")], vec![budget_document("web", json!({"metadata": {"resourceVersion": "42"}}))]);
-    let found = decide_with(&cluster, &rule, &Answers::default(), 0);
+    let found = decide_with(&cluster, &rule, &EvictionHistory::default(), 0);
     let one = &found.send[0];
     assert_eq!((one.grace_seconds, one.basis.as_str(), one.uid.as_str()), (Some(5), "42", "uid-a"));
-    assert_eq!(one.lane, Lane::Budget("uid-budget-web".to_owned()));
+    assert_eq!(one.queue, EvictionQueue::Budget("uid-budget-web".to_owned()));
 }
 
 #[test]
-fn one_answer_a_pod_is_kept_and_not_more_than_the_limit() {
-    let mut answers = Answers::default();
+fn history_keeps_one_response_per_pod_up_to_the_limit() {
+    let mut history = EvictionHistory::default();
     let eviction = |uid: &str| Eviction {
         namespace: "shop".to_owned(),
         name: uid.to_owned(),
         uid: uid.to_owned(),
         origin: None,
         grace_seconds: None,
-        lane: Lane::Pod(uid.to_owned()),
+        queue: EvictionQueue::Pod(uid.to_owned()),
         basis: String::new(),
     };
-    let mut note = |uid: &str, answer| answers.note(Answered { eviction: eviction(uid), answer, at: now() });
-    note("a", Answer::UidConflict);
-    note("b", Answer::Gone);
-    note("a", Answer::Accepted);
+    let mut note =
+        |uid: &str, response| history.record(EvictionResult { eviction: eviction(uid), response, at: now() });
+    note("a", EvictionResponse::UidConflict);
+    note("b", EvictionResponse::Gone);
+    note("a", EvictionResponse::Accepted);
     for index in 0..1_999 {
-        note(&index.to_string(), Answer::Accepted);
+        note(&index.to_string(), EvictionResponse::Accepted);
     }
-    let last = answers.last();
-    assert_eq!((last.len(), last[0].eviction.uid.as_str(), &last[0].answer), (2_000, "a", &Answer::Accepted));
+    let last = history.last();
+    assert_eq!(
+        (last.len(), last[0].eviction.uid.as_str(), &last[0].response),
+        (2_000, "a", &EvictionResponse::Accepted)
+    );
 }

@@ -2,11 +2,13 @@
 
 use serde_json::{Value, json};
 
-use super::super::testing::{Cluster, budget_document, look, now, of_set, pod_document, settings, status, workload};
+use super::super::testing::{
+    Cluster, budget_document, now, pod_document, settings, stateful_pod, status, with_view, workload,
+};
 use super::DrainPlan;
 
 fn plan(cluster: &Cluster) -> DrainPlan {
-    look(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::of(view, 1800))
+    with_view(&cluster.facts(now()), &settings(""), now(), |view| DrainPlan::of(view, 1800))
 }
 
 fn grace(name: &str, labels: Value, seconds: i64) -> Value {
@@ -14,7 +16,7 @@ fn grace(name: &str, labels: Value, seconds: i64) -> Value {
 }
 
 #[test]
-fn the_verdict_comes_first_then_why() {
+fn prints_the_verdict_before_the_details() {
     let cluster = Cluster {
         pods: vec![
             grace("web-1", json!({"app": "web"}), 10),
@@ -34,7 +36,7 @@ fn the_verdict_comes_first_then_why() {
         replica_sets: vec![workload("web", 1, 1)],
         ..Cluster::default()
     };
-    let wanted = "\
+    let expected = "\
 n1 has 4 pods to evict in 2 waves, about 80 s
 budget shop/web (waves): 2 here, 1 may go at a time
 wave 1 (ordinary): 3 pods, about 50 s
@@ -51,11 +53,11 @@ warning: ReplicaSet kube-system/web has one replica: it is away until that runs 
 warning: ReplicaSet shop/web has one replica: it is away until that runs elsewhere
   to keep it up, start a second one first: kubectl -n shop scale replicaset web --replicas=2
 ";
-    assert_eq!(plan(&cluster).to_string(), wanted);
+    assert_eq!(plan(&cluster).to_string(), expected);
 }
 
 #[test]
-fn what_never_goes_is_said_first_with_what_helps() {
+fn lists_unevictable_pods_first_with_a_remedy() {
     let web = || pod_document("web-1", json!({}));
     let bare = || pod_document("bare", json!({"metadata": {"labels": {"app": "x"}, "ownerReferences": []}}));
     let rows: Vec<(&str, Vec<Value>, Vec<Value>, &str)> = vec![
@@ -97,19 +99,19 @@ fn what_never_goes_is_said_first_with_what_helps() {
             "whether n1 can be drained is not known: PodDisruptionBudget shop/a: status.expectedPods is null\nnot known: PodDisruptionBudget shop/a: status.expectedPods is null\n",
         ),
     ];
-    for (row, pods, budgets, wanted) in rows {
+    for (row, pods, budgets, expected) in rows {
         let found = plan(&Cluster { pods, budgets, ..Cluster::default() });
-        assert!(found.to_string().starts_with(wanted), "{row}:\n{found}");
+        assert!(found.to_string().starts_with(expected), "{row}:\n{found}");
         assert_eq!(found.estimate_seconds.is_none(), row != "nothing", "{row}: an estimate only where nothing blocks");
     }
 }
 
 #[test]
-fn an_estimate_counts_the_rounds_of_the_slowest_lane() {
+fn estimate_counts_the_rounds_of_the_slowest_queue() {
     let web = |count: usize| -> Vec<Value> {
         (0..count).map(|n| grace(&format!("web-{n}"), json!({"app": "web"}), 30)).collect()
     };
-    let sets = |count: usize| -> Vec<Value> { (0..count).map(|n| of_set("db", n)).collect() };
+    let sets = |count: usize| -> Vec<Value> { (0..count).map(|n| stateful_pod("db", n)).collect() };
     let unready = pod_document(
         "web-9",
         json!({"status": {"conditions": [{"type": "Ready", "status": "False"}]}, "spec": {"terminationGracePeriodSeconds": 5}}),
@@ -122,10 +124,10 @@ fn an_estimate_counts_the_rounds_of_the_slowest_lane() {
         ("a StatefulSet's, one at a time", sets(3), 1, 150),
         ("one that the budget lets go beside", [web(1), vec![unready]].concat(), 1, 30),
     ];
-    for (row, pods, allowed, wanted) in rows {
+    for (row, pods, allowed, expected) in rows {
         let budgets = vec![budget_document("web", status(allowed, 9, 4, 9))];
         let found = plan(&Cluster { pods, budgets, ..Cluster::default() });
-        assert_eq!(found.estimate_seconds, Some(wanted), "{row}:\n{found}");
+        assert_eq!(found.estimate_seconds, Some(expected), "{row}:\n{found}");
     }
     let long = plan(&Cluster { pods: vec![grace("web-0", json!({}), 7200)], ..Cluster::default() });
     assert!(
@@ -136,13 +138,13 @@ fn an_estimate_counts_the_rounds_of_the_slowest_lane() {
 }
 
 #[test]
-fn programs_get_it_as_json() {
+fn serializes_as_json() {
     let cluster = Cluster {
         pods: vec![pod_document("web-1", json!({}))],
         budgets: vec![budget_document("web", json!({}))],
         ..Cluster::default()
     };
-    let wanted = json!({
+    let expected = json!({
         "node": "n1",
         "waves": [{"wave": {"order": 0, "kind": "ordinary"}, "estimateSeconds": 30,
             "pods": [{"namespace": "shop", "name": "web-1", "graceSeconds": 30, "budget": "shop/web"}]}],
@@ -151,5 +153,5 @@ fn programs_get_it_as_json() {
             "why": "1 here, 1 may go at a time"}],
         "warnings": [], "estimateSeconds": 30, "deadlineSeconds": 1800,
     });
-    assert_eq!(serde_json::to_value(plan(&cluster)).expect("JSON"), wanted);
+    assert_eq!(serde_json::to_value(plan(&cluster)).expect("JSON"), expected);
 }

@@ -2,7 +2,7 @@
 
 use std::fmt;
 
-use super::{DrainPlan, PlannedPod, Verdict};
+use super::{BudgetVerdict, DrainPlan, PlannedPod};
 use crate::text::count;
 
 /// Seconds as a person says them.
@@ -29,7 +29,7 @@ impl DrainPlan {
         if self.planned() == 0 {
             return format!("{} has nothing to drain", self.node);
         }
-        let held = self.budgets_that_are(Verdict::Now).count();
+        let held = self.budgets_with(BudgetVerdict::Now).count();
         if held > 0 {
             let verb = if held == 1 { "allows" } else { "allow" };
             return format!("{} has {planned} to evict, and {} {verb} none now", self.node, count(held, "budget"));
@@ -53,10 +53,10 @@ impl fmt::Display for DrainPlan {
         for why in &self.unknown {
             writeln!(f, "not known: {why}")?;
         }
-        for look in self.budgets.iter().filter(|look| look.verdict != Verdict::Free) {
-            writeln!(f, "budget {}/{} ({}): {}", look.namespace, look.name, look.verdict, look.why)?;
-            if !look.advice.is_empty() {
-                writeln!(f, "  {}", look.advice)?;
+        for summary in self.budgets.iter().filter(|summary| summary.verdict != BudgetVerdict::Free) {
+            writeln!(f, "budget {}/{} ({}): {}", summary.namespace, summary.name, summary.verdict, summary.why)?;
+            if !summary.advice.is_empty() {
+                writeln!(f, "  {}", summary.advice)?;
             }
         }
         for (index, wave) in self.waves.iter().enumerate() {

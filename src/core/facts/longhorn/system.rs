@@ -1,6 +1,6 @@
 //! What Longhorn runs on: its nodes with their disks, its instance managers, and who attached what where.
 
-use super::{Condition, Fields, Identity, Malformed, Source, SourceSpec, conditions, spec, text};
+use super::{Condition, Fields, Malformed, MinimalMetadata, Source, SourceSpec, conditions, spec, text};
 use crate::api::SourceId;
 use crate::facts::TriState;
 
@@ -8,7 +8,7 @@ use crate::facts::TriState;
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Node {
     /// Name, deletion.
-    pub metadata: Identity,
+    pub metadata: MinimalMetadata,
     /// `spec.allowScheduling`: new replicas may be placed on it.
     pub allow_scheduling: bool,
     /// `spec.evictionRequested`: its replicas are to be moved elsewhere.
@@ -87,7 +87,7 @@ impl Source for Node {
             });
         }
         Ok(Self {
-            metadata: Identity::of(root)?,
+            metadata: MinimalMetadata::of(root)?,
             allow_scheduling: spec.bool("allowScheduling")?,
             eviction_requested: spec.bool("evictionRequested")?,
             auto_evicting: status.optional_bool("autoEvicting")?.unwrap_or(false),
@@ -101,7 +101,7 @@ impl Source for Node {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct InstanceManager {
     /// Name (its pod's and its budget's too), deletion.
-    pub metadata: Identity,
+    pub metadata: MinimalMetadata,
     /// `spec.nodeID`
     pub node: String,
     /// `spec.type`: aio; engine or replica before 1.5.
@@ -137,7 +137,7 @@ impl Source for InstanceManager {
         engines.sort();
         engines.dedup();
         Ok(Self {
-            metadata: Identity::of(root)?,
+            metadata: MinimalMetadata::of(root)?,
             node: spec.str("nodeID")?.to_owned(),
             kind,
             data_engine: text(&spec, "dataEngine")?,
@@ -153,7 +153,7 @@ impl Source for InstanceManager {
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Attachment {
     /// Name, deletion.
-    pub metadata: Identity,
+    pub metadata: MinimalMetadata,
     /// `spec.volume`
     pub volume: String,
     /// `spec.attachmentTickets`
@@ -179,6 +179,6 @@ impl Source for Attachment {
         for (_, ticket) in members {
             tickets.push(Ticket { kind: ticket.str("type")?.to_owned(), node: ticket.str("nodeID")?.to_owned() });
         }
-        Ok(Self { metadata: Identity::of(root)?, volume: spec.str("volume")?.to_owned(), tickets })
+        Ok(Self { metadata: MinimalMetadata::of(root)?, volume: spec.str("volume")?.to_owned(), tickets })
     }
 }

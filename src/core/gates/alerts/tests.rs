@@ -104,7 +104,7 @@ const HEALTHY: &[Row] = &[
     ),
 ];
 
-const SICK: &[Row] = &[
+const UNHEALTHY: &[Row] = &[
     (
         "an alert fires",
         |w| fires(w, "KubePodCrashLooping", "warning", json!({"namespace": "db", "pod": "web-1"})),
@@ -132,46 +132,49 @@ const SICK: &[Row] = &[
 ];
 
 #[test]
-fn alerts_count_unless_they_are_to_be_passed_over() {
-    TABLE.check(HEALTHY.iter().chain(SICK));
-    assert_eq!(TABLE.case(&SICK[0]).ask(&GATE).since.map(|since| now().duration_since(since).as_secs()), Some(600));
+fn firing_alerts_block_unless_ignored() {
+    TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
+    assert_eq!(
+        TABLE.case(&UNHEALTHY[0]).evaluate(&GATE).since.map(|since| now().duration_since(since).as_secs()),
+        Some(600)
+    );
 }
 
 #[test]
-fn no_gap_makes_an_alert_fine() {
-    assert_exactly_allowed(&TABLE.survivors(SICK), &[]);
+fn mutations_do_not_turn_a_block_into_a_pass() {
+    assert_exactly_allowed(&TABLE.survivors(UNHEALTHY), &[]);
 }
 
 #[test]
-fn what_was_so_at_the_start_only_warns_afterwards() {
+fn preexisting_alert_only_warns_after_the_reboot() {
     for moment in [Moment::Verify, Moment::Settle] {
-        let then = TABLE.case(&SICK[0]).ask(&GATE);
-        let mut case = TABLE.case(&SICK[0]);
+        let then = TABLE.case(&UNHEALTHY[0]).evaluate(&GATE);
+        let mut case = TABLE.case(&UNHEALTHY[0]);
         case.moment = moment;
         case.run = Some(RunContext { baseline: vec![then], ..RunContext::default() });
-        assert_eq!(case.ask(&GATE).status, Status::Warn, "{moment}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Warn, "{moment}");
         case.run = Some(RunContext::default());
-        assert_eq!(case.ask(&GATE).status, Status::Block, "{moment}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Block, "{moment}");
     }
 }
 
 #[test]
-fn who_does_not_answer_is_unknown_and_counts_by_the_policy() {
+fn failed_query_is_unknown_and_follows_the_policy() {
     for kind in FailureKind::ALL {
         let mut case = quiet().case();
         start(&mut case);
         case.facts.alerts = Observation::Failed { kind: *kind, detail: "no answer".to_owned(), at: now() };
-        assert_eq!(case.ask(&GATE).status, Status::Unknown, "{kind}");
-        assert!(GATE.ask(&case.input()).is_none(), "off by default");
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "{kind}");
+        assert!(GATE.evaluate(&case.input()).is_none(), "off by default");
         for (policy, status) in [(Policy::Require, Status::Unknown), (Policy::Warn, Status::Warn)] {
             case.settings.gates.insert(GATE.id, policy);
-            assert_eq!(GATE.ask(&case.input()).map(|finding| finding.status), Some(status), "B79: {policy}");
+            assert_eq!(GATE.evaluate(&case.input()).map(|finding| finding.status), Some(status), "B79: {policy}");
         }
     }
     let mut case = quiet().case();
     start(&mut case);
     case.facts.alerts = Observation::NotAsked;
-    assert_eq!(case.ask(&GATE).status, Status::NotApplicable, "a dump");
+    assert_eq!(case.evaluate(&GATE).status, Status::NotApplicable, "a dump");
     handover(&mut case);
-    assert_eq!(case.ask(&GATE).status, Status::Unknown, "a run asks");
+    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "a run asks");
 }

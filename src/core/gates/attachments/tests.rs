@@ -210,21 +210,21 @@ const ROWS: &[Row] = &[
 ];
 
 #[test]
-fn the_table() {
-    for (name, bend, status, reason, message) in ROWS {
+fn findings_match_the_table() {
+    for (name, mutate, status, reason, message) in ROWS {
         let mut world = World::new();
-        bend(&mut world);
+        mutate(&mut world);
         let nodes = world.nodes.clone();
         let mut case = World { nodes: NODES.map(node).to_vec(), ..world }.case();
         case.facts.nodes = known(&nodes);
-        let finding = case.ask(&GATE);
+        let finding = case.evaluate(&GATE);
         assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {}", finding.message);
         assert_eq!(finding.message, *message, "{name}");
     }
 }
 
 #[test]
-fn what_could_not_be_read_is_unknown_and_blocks_still_win() {
+fn unreadable_source_is_unknown_but_a_block_takes_precedence() {
     type Change = fn(&mut Case);
     const ROWS: &[(&str, bool, Change, Status, Reason)] = &[
         ("forbidden", false, |c| c.facts.volume_attachments = failed(c), Status::Unknown, Reason::ObservationFailed),
@@ -259,7 +259,7 @@ fn what_could_not_be_read_is_unknown_and_blocks_still_win() {
         }
         let mut case = world.case();
         change(&mut case);
-        let finding = case.ask(&GATE);
+        let finding = case.evaluate(&GATE);
         assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {}", finding.message);
     }
 }
@@ -269,16 +269,16 @@ fn failed<T>(case: &Case) -> Observation<T> {
 }
 
 #[test]
-fn since_is_when_the_deletion_began_and_what_was_so_at_the_start_only_warns_at_settle() {
+fn since_is_the_deletion_time_and_preexisting_problems_warn_at_settle() {
     let mut world = World::new();
     world.attachments[0]["metadata"]["deletionTimestamp"] = json!(ago(900));
     let mut case = world.case();
-    let start = case.ask(&GATE);
+    let start = case.evaluate(&GATE);
     assert_eq!(start.since.map(|since| since.to_string()), Some(ago(900)));
     case.moment = Moment::Settle;
     case.run =
         Some(RunContext { maintenance_uid: "u".into(), term: 1, baseline: vec![start], ..RunContext::default() });
-    let settle = case.ask(&GATE);
+    let settle = case.evaluate(&GATE);
     assert_eq!(settle.status, Status::Warn);
     assert!(settle.message.ends_with("(as at the start)"), "{}", settle.message);
 }
@@ -291,24 +291,24 @@ const ALLOWED: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn no_gap_in_a_blocking_document_makes_it_fine() {
-    for (name, bend, status, ..) in ROWS.iter().filter(|row| row.2 == Status::Block) {
+fn mutations_do_not_turn_a_block_into_a_pass() {
+    for (name, mutate, status, ..) in ROWS.iter().filter(|row| row.2 == Status::Block) {
         assert_eq!(*status, Status::Block);
         let count = {
             let mut world = World::new();
-            bend(&mut world);
+            mutate(&mut world);
             world.attachments.len()
         };
         for index in 0..count {
             let mut world = World::new();
-            bend(&mut world);
-            for (deed, document) in mutations(&world.attachments[index]) {
+            mutate(&mut world);
+            for (change, document) in mutations(&world.attachments[index]) {
                 let mut world = World::new();
-                bend(&mut world);
+                mutate(&mut world);
                 world.attachments[index] = document;
-                let finding = world.case().ask(&GATE);
-                let allowed = ALLOWED.iter().any(|(row, what)| row == name && *what == deed);
-                assert!(finding.stops() || allowed, "{name}: attachment {index} {deed}: {}", finding.message);
+                let finding = world.case().evaluate(&GATE);
+                let allowed = ALLOWED.iter().any(|(row, what)| row == name && *what == change);
+                assert!(finding.blocks() || allowed, "{name}: attachment {index} {change}: {}", finding.message);
             }
         }
     }

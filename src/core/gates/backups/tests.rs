@@ -84,10 +84,10 @@ fn cordoned_only(case: &mut Case) {
 const TABLE: Table = Table(&GATE, || World::healthy().with_longhorn());
 const PASS: Status = Status::Pass;
 const BLOCK: Status = Status::Block;
-const FINE: &str = "no backup or restore runs on what worker2 holds";
+const PASS_MESSAGE: &str = "no backup or restore runs on what worker2 holds";
 
 const HEALTHY: &[Row] = &[
-    ("Longhorn without a backup", |_| {}, start, PASS, Reason::Passed, FINE),
+    ("Longhorn without a backup", |_| {}, start, PASS, Reason::Passed, PASS_MESSAGE),
     (
         "all that is over",
         |w| {
@@ -112,7 +112,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        FINE,
+        PASS_MESSAGE,
     ),
     (
         "a backup of a volume that is not here",
@@ -123,7 +123,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        FINE,
+        PASS_MESSAGE,
     ),
     (
         "a backup of a volume that is gone",
@@ -131,7 +131,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        FINE,
+        PASS_MESSAGE,
     ),
     (
         "a backup of a cluster that is elsewhere",
@@ -142,7 +142,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        FINE,
+        PASS_MESSAGE,
     ),
     (
         "a backup of a cluster that is gone",
@@ -154,9 +154,9 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        FINE,
+        PASS_MESSAGE,
     ),
-    ("a mover on another node", |w| mover(w, "k8upjob", "true", "worker1"), start, PASS, Reason::Passed, FINE),
+    ("a mover on another node", |w| mover(w, "k8upjob", "true", "worker1"), start, PASS, Reason::Passed, PASS_MESSAGE),
     (
         "a mover that is done",
         |w| {
@@ -166,7 +166,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        FINE,
+        PASS_MESSAGE,
     ),
     (
         "created by somebody else",
@@ -174,7 +174,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        FINE,
+        PASS_MESSAGE,
     ),
     (
         "an engine that has made its backup",
@@ -185,7 +185,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        FINE,
+        PASS_MESSAGE,
     ),
     (
         "work on another node",
@@ -193,7 +193,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        FINE,
+        PASS_MESSAGE,
     ),
     (
         "handover: what Velero does elsewhere",
@@ -206,11 +206,11 @@ const HEALTHY: &[Row] = &[
         handover,
         PASS,
         Reason::Passed,
-        FINE,
+        PASS_MESSAGE,
     ),
 ];
 
-const SICK: &[Row] = &[
+const UNHEALTHY: &[Row] = &[
     (
         "Velero backs up",
         |w| w.of(SourceId::VeleroBackups).push(velero("Backup", "InProgress")),
@@ -395,27 +395,27 @@ const SICK: &[Row] = &[
     ),
 ];
 
-fn world(bend: fn(&mut World)) -> World {
+fn world(mutate: fn(&mut World)) -> World {
     let mut world = World::healthy().with_longhorn();
-    bend(&mut world);
+    mutate(&mut world);
     world
 }
 
 #[test]
-fn what_is_at_work_on_the_node_is_waited_for() {
-    TABLE.check(HEALTHY.iter().chain(SICK));
+fn blocks_on_operations_that_involve_the_target() {
+    TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
     for reason in GATE.reasons {
-        assert!(SICK.iter().any(|row| row.4 == *reason), "{reason}");
+        assert!(UNHEALTHY.iter().any(|row| row.4 == *reason), "{reason}");
     }
 }
 
 #[test]
-fn without_any_of_them_it_does_not_apply() {
-    let finding = World::healthy().case().ask(&GATE);
+fn not_applicable_without_a_backup_tool() {
+    let finding = World::healthy().case().evaluate(&GATE);
     assert_eq!((finding.status, finding.reason), (Status::NotApplicable, Reason::NotInstalled), "{finding:?}");
     let mut pods_only = World::healthy();
     mover(&mut pods_only, "k8upjob", "true", "worker2");
-    assert_eq!(pods_only.case().ask(&GATE).status, Status::Block, "pods tell where no kind does");
+    assert_eq!(pods_only.case().evaluate(&GATE).status, Status::Block, "pods tell where no kind does");
 }
 
 /// What may go without a stop: how what was done ends, and why that is right.
@@ -438,14 +438,14 @@ const ALLOWED: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn no_gap_makes_a_blocking_cluster_fine() {
-    assert_exactly_allowed(&TABLE.survivors(SICK), ALLOWED);
+fn mutations_do_not_turn_a_block_into_a_pass() {
+    assert_exactly_allowed(&TABLE.survivors(UNHEALTHY), ALLOWED);
 }
 
 #[test]
-fn what_is_installed_and_cannot_be_read_is_unknown() {
-    type Bend = fn(&mut Case, FailureKind);
-    const ROWS: &[(&str, Bend)] = &[
+fn unreadable_installed_kind_is_unknown() {
+    type Mutation = fn(&mut Case, FailureKind);
+    const ROWS: &[(&str, Mutation)] = &[
         ("velero backups", |c, kind| c.facts.velero_backups = failed(kind)),
         ("velero restores", |c, kind| c.facts.velero_restores = failed(kind)),
         ("longhorn backups", |c, kind| c.facts.longhorn_backups = failed(kind)),
@@ -460,16 +460,16 @@ fn what_is_installed_and_cannot_be_read_is_unknown() {
         ("cnpg pods", |c, kind| c.facts.cnpg_pods = failed(kind)),
         ("pods", |c, kind| c.facts.target_pods = failed(kind)),
     ];
-    for (name, bend) in ROWS {
+    for (name, mutate) in ROWS {
         for kind in FailureKind::ALL {
             let mut case = world(|w| {
                 postgres(w, &["worker1"]);
                 w.of(SourceId::CnpgBackups).push(cnpg("running"));
             })
             .case();
-            assert_eq!(case.ask(&GATE).status, Status::Pass, "{name}");
-            bend(&mut case, *kind);
-            assert_eq!(case.ask(&GATE).status, Status::Unknown, "{name} {kind}");
+            assert_eq!(case.evaluate(&GATE).status, Status::Pass, "{name}");
+            mutate(&mut case, *kind);
+            assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "{name} {kind}");
         }
     }
 }

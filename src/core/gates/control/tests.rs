@@ -11,7 +11,7 @@ use crate::gates::testing::mutation;
 use crate::gates::testing::{Case, ago, good, known, node, now};
 
 /// A node that was proven good after its present boot.
-fn proven(name: &str) -> Value {
+fn verified_node(name: &str) -> Value {
     with(node(name), "maint.dev/proven", &json!({"bootID": format!("boot-{name}"), "at": ago(3_600)}).to_string())
 }
 
@@ -24,7 +24,7 @@ fn with(mut document: Value, annotation: &str, text: &str) -> Value {
 
 fn case(moment: Moment) -> Case {
     let mut case = Case { moment, ..Case::default() };
-    target(&mut case, proven("worker2"));
+    target(&mut case, verified_node("worker2"));
     case.facts.config_maps = good(&[]);
     case.facts.maintenances = good(&[]);
     case.facts.maintenance_reports = good(&[]);
@@ -33,7 +33,7 @@ fn case(moment: Moment) -> Case {
 
 /// Puts this in the place of `worker2`.
 fn target(case: &mut Case, document: Value) {
-    case.facts.nodes = known(&[proven("worker1"), document, proven("worker3")]);
+    case.facts.nodes = known(&[verified_node("worker1"), document, verified_node("worker3")]);
 }
 
 fn config_map(namespace: &str, name: &str, data: &Value) -> Value {
@@ -49,7 +49,7 @@ fn halt_document() -> Value {
 }
 
 fn hold(case: &mut Case, text: &str) {
-    target(case, with(proven("worker2"), "maint.dev/hold", text));
+    target(case, with(verified_node("worker2"), "maint.dev/hold", text));
 }
 
 fn report(name: &str, kind: &str, seconds: i64, verdict: Option<&str>) -> Value {
@@ -61,10 +61,10 @@ type Row = (&'static str, fn(&mut Case), Status, Reason, &'static str);
 
 fn check(moments: &[Moment], rows: &[Row]) {
     for moment in moments {
-        for (row, bend, status, reason, message) in rows {
+        for (row, mutate, status, reason, message) in rows {
             let mut case = case(*moment);
-            bend(&mut case);
-            let finding = case.ask(&GATE);
+            mutate(&mut case);
+            let finding = case.evaluate(&GATE);
             assert_eq!((finding.status, finding.reason), (*status, *reason), "{row} at {moment}: {finding:?}");
             assert!(finding.message.contains(message), "{row} at {moment}: {}", finding.message);
         }
@@ -72,7 +72,7 @@ fn check(moments: &[Moment], rows: &[Row]) {
 }
 
 #[test]
-fn a_halt_binds_at_every_moment() {
+fn halt_blocks_at_every_moment() {
     use {
         Reason::Halted, Reason::ObservationFailed, Reason::ObservationMalformed, Status::Block, Status::Pass,
         Status::Unknown,
@@ -191,14 +191,14 @@ fn a_halt_binds_at_every_moment() {
     ] {
         let mut case = case(moment);
         case.facts.config_maps = good(&[halt(&halt_document().to_string())]);
-        let finding = case.ask(&GATE);
+        let finding = case.evaluate(&GATE);
         assert!(finding.message.ends_with(end), "{moment}: {}", finding.message);
         assert_eq!(finding.since.map(|since| since.to_string()), Some(ago(7_200)));
     }
 }
 
 #[test]
-fn a_hold_binds_its_node_at_every_moment() {
+fn hold_blocks_its_node_at_every_moment() {
     use {Reason::NodeOnHold, Status::Block};
     let rows: [Row; 6] = [
         (
@@ -225,8 +225,8 @@ fn a_hold_binds_its_node_at_every_moment() {
         (
             "another node's hold",
             |c| {
-                let other = with(proven("worker1"), "maint.dev/hold", r#"{"by":"anna","reason":"x"}"#);
-                c.facts.nodes = good(&[other, proven("worker2"), proven("worker3")]);
+                let other = with(verified_node("worker1"), "maint.dev/hold", r#"{"by":"anna","reason":"x"}"#);
+                c.facts.nodes = good(&[other, verified_node("worker2"), verified_node("worker3")]);
             },
             Status::Pass,
             Reason::Passed,
@@ -355,11 +355,11 @@ fn post_checks() {
 
     let mut later = case(Moment::Verify);
     later.facts.maintenance_reports = good(&[report("p", "post-check", 60, Some("blocked"))]);
-    assert_eq!(later.ask(&GATE).status, Status::Pass, "asked at start only");
+    assert_eq!(later.evaluate(&GATE).status, Status::Pass, "asked at start only");
 }
 
 #[test]
-fn nodes_that_nobody_proved() {
+fn warns_about_unverified_nodes() {
     use {Reason::PostCheckMissing, Status::Warn};
     let rows: [Row; 7] = [
         (
@@ -437,7 +437,7 @@ fn the_leader_on_the_target() {
     for (leader_on_target, status) in rows {
         let mut case = case(Moment::Start);
         case.run = Some(RunContext { leader_on_target, ..RunContext::default() });
-        let finding = case.ask(&GATE);
+        let finding = case.evaluate(&GATE);
         assert_eq!(finding.status, status, "{leader_on_target:?}: {finding:?}");
         if status == Status::Block {
             assert_eq!(finding.reason, Reason::LeaderOnTarget);
@@ -451,11 +451,11 @@ fn the_leader_on_the_target() {
 }
 
 #[test]
-fn no_missing_or_odd_field_makes_a_block_fine() {
+fn mutations_do_not_turn_a_block_into_a_pass() {
     let with_map = |document: &Value| {
         let mut case = case(Moment::Start);
         case.facts.config_maps = known(std::slice::from_ref(document));
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     // No key, no halt: `maint unhalt` deletes it.
     mutation::check(
@@ -468,21 +468,21 @@ fn no_missing_or_odd_field_makes_a_block_fine() {
     let with_hold = |document: &Value| {
         let mut case = case(Moment::Start);
         hold(&mut case, &document.to_string());
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     mutation::check(&json!({"by": "anna", "reason": "x", "until": ago(-60)}), &[], with_hold);
 
     let with_report = |document: &Value| {
         let mut case = case(Moment::Start);
         case.facts.maintenance_reports = known(std::slice::from_ref(document));
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     mutation::check(&report("p", "post-check", 60, Some("blocked")), &[], with_report);
     mutation::check(&report("p", "post-check", 60, None), &[], with_report);
 }
 
 #[test]
-fn the_mode_binds_unattended_starts() {
+fn observe_mode_blocks_unattended_starts() {
     let rows = [
         ("auto", Mode::Auto, Trigger::Unattended, true, Moment::Start, Status::Pass),
         ("observe", Mode::Observe, Trigger::Unattended, true, Moment::Start, Status::Block),
@@ -495,7 +495,7 @@ fn the_mode_binds_unattended_starts() {
         let mut case = Case { trigger, ..case(moment) };
         case.settings.mode = mode;
         case.run = run.then(RunContext::default);
-        let finding = case.ask(&GATE);
+        let finding = case.evaluate(&GATE);
         let reason = if status == Status::Pass { Reason::Passed } else { Reason::ObserveMode };
         assert_eq!((finding.status, finding.reason), (status, reason), "{row}: {finding:?}");
     }

@@ -26,12 +26,12 @@ pub(crate) const REMAINING_VOTERS: &str = "healthy voters without the target";
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 enum Health {
     Healthy,
-    Doubtful,
-    Sick,
+    Unknown,
+    Unhealthy,
 }
 
 /// Judges what the moment asks of etcd, and says it for a pass. None for a managed control plane.
-pub(crate) fn judge<'a>(
+pub(crate) fn check<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
     nodes: &Listing<'a, Node>,
@@ -47,18 +47,18 @@ pub(crate) fn judge<'a>(
         Moment::Verify => Some(verify(draft, input, target, leases)),
         Moment::Settle => {
             for member in &members {
-                health(draft, input, member, leases);
+                check_member(draft, input, member, leases);
             }
-            even(draft, &members);
+            warn_if_even(draft, &members);
             Some(format!("{} etcd voters are healthy", members.len()))
         }
         Moment::Start | Moment::Cordoned | Moment::Handover => {
-            Some(quorum(draft, input, &members, leases, nodes.complete))
+            Some(check_quorum(draft, input, &members, leases, nodes.complete))
         }
     }
 }
 
-fn quorum<'a>(
+fn check_quorum<'a>(
     draft: &mut Draft<'a>,
     input: &'a GateInput<'a>,
     members: &[Member<'a>],
@@ -72,30 +72,30 @@ fn quorum<'a>(
     let states: Vec<Health> = others
         .iter()
         .map(|member| {
-            if target.is_some() && in_flight(draft, member.node, &away) {
-                Health::Sick
+            if target.is_some() && check_in_flight(draft, member.node, &away) {
+                Health::Unhealthy
             } else {
-                health(draft, input, member, leases)
+                check_member(draft, input, member, leases)
             }
         })
         .collect();
     if let Some(target) = target {
-        own(draft, target.node);
+        warn_if_target_not_voter(draft, target.node);
     }
     if !complete {
         // How many vote is not known, which the draft tells already.
         return String::new();
     }
-    even(draft, members);
+    warn_if_even(draft, members);
     if target.is_none() {
         return format!("{} etcd voters are healthy", others.len());
     }
     let healthy = states.iter().filter(|state| **state == Health::Healthy).count();
-    let doubtful = states.iter().filter(|state| **state == Health::Doubtful).count();
+    let uncertain = states.iter().filter(|state| **state == Health::Unknown).count();
     let (all, wanted) = (members.len(), members.len() / 2 + 1);
     let told = format!("{healthy} of {all} etcd voters are healthy without {}, quorum is {wanted}", input.target);
     // What is only doubtful is an unknown of the draft already.
-    if healthy + doubtful < wanted {
+    if healthy + uncertain < wanted {
         let evidence = Evidence::new("etcd", REMAINING_VOTERS, healthy.to_string(), format!(">= {wanted}"));
         if input.settings.control_plane.allow_quorum_loss {
             let message = format!("{told}: the API is away while it is down, as allow_quorum_loss permits");
@@ -108,7 +108,7 @@ fn quorum<'a>(
 }
 
 /// Members are taken one at a time, whatever the limits say (k3s#2281): one in flight may be gone any moment.
-fn in_flight(draft: &mut Draft<'_>, member: &Node, away: &BTreeSet<&str>) -> bool {
+fn check_in_flight(draft: &mut Draft<'_>, member: &Node, away: &BTreeSet<&str>) -> bool {
     let name = member.metadata.name.as_str();
     let found = away.contains(name);
     mutant!(StartsTwo => let found = false);
@@ -120,12 +120,17 @@ fn in_flight(draft: &mut Draft<'_>, member: &Node, away: &BTreeSet<&str>) -> boo
 }
 
 /// Judges one member and reports what is wrong with it.
-fn health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Member<'_>, leases: &Listing<'_, Lease>) -> Health {
+fn check_member(
+    draft: &mut Draft<'_>,
+    input: &GateInput<'_>,
+    member: &Member<'_>,
+    leases: &Listing<'_, Lease>,
+) -> Health {
     let name = &member.node.metadata.name;
     let object = format!("Node {name}");
     if let Some((why, since, evidence)) = nodes::not_ready(member.node) {
         draft.add(Status::Block, Reason::EtcdQuorumAtRisk, format!("etcd member: {why}"), since, vec![evidence]);
-        return Health::Sick;
+        return Health::Unhealthy;
     }
     if !nodes::lease_is_fresh(input, &leases.items, name) {
         let age = nodes::lease_age_seconds(input, &leases.items, name);
@@ -137,7 +142,7 @@ fn health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Member<'_>, lea
             message,
             Evidence::new(object, "Lease renewTime", value, format!("<= {limit} s")),
         );
-        return Health::Sick;
+        return Health::Unhealthy;
     }
     match member.signal {
         Signal::Condition => condition_health(draft, input, member.node),
@@ -149,12 +154,14 @@ fn health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Member<'_>, lea
 fn pod_health(draft: &mut Draft<'_>, node: &str, pod: Option<&Pod>) -> Health {
     let (problem, value) = match pod {
         Some(pod) if pod.is_ready() => return Health::Healthy,
-        Some(pod) => (format!("pod {} is not Ready: {}", pod.metadata.full_name(), pod.why_not_ready()), "not Ready"),
+        Some(pod) => {
+            (format!("pod {} is not Ready: {}", pod.metadata.full_name(), pod.not_ready_reason()), "not Ready")
+        }
         None => ("its static pod is missing".to_owned(), "missing"),
     };
     let message = format!("etcd member {node} does not count towards the quorum: {problem}");
     draft.block(Reason::EtcdQuorumAtRisk, message, Evidence::new(format!("Node {node}"), "etcd pod", value, "Ready"));
-    Health::Sick
+    Health::Unhealthy
 }
 
 fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node) -> Health {
@@ -168,16 +175,16 @@ fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node)
             ),
             Evidence::new(object, FIELD, "missing", "True"),
         );
-        return Health::Doubtful;
+        return Health::Unknown;
     };
     if voter.status != TriState::True {
-        let sick = voter.status == TriState::False;
+        let unhealthy = voter.status == TriState::False;
         let value = format!("{} ({})", voter.status.as_str(), voter.reason);
         let message = format!("etcd member {name} is no voter: EtcdIsVoter is {value}");
-        let status = if sick { Status::Block } else { Status::Unknown };
+        let status = if unhealthy { Status::Block } else { Status::Unknown };
         let evidence = vec![Evidence::new(object, FIELD, value, "True")];
         draft.add(status, Reason::EtcdMemberNotVoter, message, voter.last_transition, evidence);
-        return if sick { Health::Sick } else { Health::Doubtful };
+        return if unhealthy { Health::Unhealthy } else { Health::Unknown };
     }
     let limit = input.settings.control_plane.etcd_heartbeat_max_age_seconds;
     let age = voter.last_heartbeat.map(|heartbeat| input.now.duration_since(heartbeat).as_secs());
@@ -190,18 +197,18 @@ fn condition_health(draft: &mut Draft<'_>, input: &GateInput<'_>, member: &Node)
     let evidence =
         Evidence::new(object, "status.conditions[EtcdIsVoter].lastHeartbeatTime", value, format!("<= {limit} s"));
     draft.add(status, Reason::EtcdHeartbeatStale, message, voter.last_heartbeat, vec![evidence]);
-    if status == Status::Block { Health::Sick } else { Health::Doubtful }
+    if status == Status::Block { Health::Unhealthy } else { Health::Unknown }
 }
 
 /// The target's own state is told and does not hold its cure.
-fn own(draft: &mut Draft<'_>, target: &Node) {
+fn warn_if_target_not_voter(draft: &mut Draft<'_>, target: &Node) {
     let Some(voter) = target.condition(CONDITION).filter(|voter| voter.status != TriState::True) else { return };
     let (name, value) = (&target.metadata.name, format!("{} ({})", voter.status.as_str(), voter.reason));
     let message = format!("the node itself, {name}, is no etcd voter: EtcdIsVoter is {value}");
     draft.warn(Reason::EtcdMemberNotVoter, message, Evidence::new(format!("Node {name}"), FIELD, value, "True"));
 }
 
-fn even(draft: &mut Draft<'_>, members: &[Member<'_>]) {
+fn warn_if_even(draft: &mut Draft<'_>, members: &[Member<'_>]) {
     let count = members.len();
     if count.is_multiple_of(2) {
         let message = format!("{count} etcd voters bear no more losses than {}", count - 1);
@@ -222,7 +229,7 @@ fn verify(
 ) -> String {
     let Some(target) = target else { return format!("{} is no etcd member", input.target) };
     let name = &target.node.metadata.name;
-    if health(draft, input, target, leases) != Health::Healthy {
+    if check_member(draft, input, target, leases) != Health::Healthy {
         return String::new();
     }
     if !matches!(target.signal, Signal::Condition) {

@@ -7,17 +7,17 @@ use crate::gates::support::storage::NodeIndex;
 use crate::gates::{Draft, GateInput};
 
 /// A cluster, its instances, and where they are.
-pub(super) struct Judge<'a> {
+pub(super) struct ClusterCheck<'a> {
     input: &'a GateInput<'a>,
     nodes: &'a NodeIndex<'a>,
     cluster: &'a Cluster,
     instances: Vec<&'a Pod>,
     /// A Job makes an instance on the target.
-    made_here: bool,
+    creating_on_target: bool,
     object: String,
 }
 
-impl<'a> Judge<'a> {
+impl<'a> ClusterCheck<'a> {
     pub(super) fn new(
         input: &'a GateInput<'a>,
         nodes: &'a NodeIndex<'a>,
@@ -25,14 +25,14 @@ impl<'a> Judge<'a> {
         cluster: &'a Cluster,
     ) -> Self {
         let instances = pods.iter().copied().filter(|pod| is_instance(pod, cluster)).collect();
-        let made_here =
-            pods.iter().any(|pod| makes_instance(pod, cluster) && pod.node_name.as_deref() == Some(input.target));
+        let creating_on_target =
+            pods.iter().any(|pod| creates_instance(pod, cluster) && pod.node_name.as_deref() == Some(input.target));
         Self {
             input,
             nodes,
             cluster,
             instances,
-            made_here,
+            creating_on_target,
             object: format!("Cluster {}", cluster.metadata.full_name()),
         }
     }
@@ -41,7 +41,7 @@ impl<'a> Judge<'a> {
         self.cluster.metadata.full_name()
     }
 
-    pub(super) fn judge(&self, draft: &mut Draft<'_>) {
+    pub(super) fn check(&self, draft: &mut Draft<'_>) {
         if self.cluster.hibernated && self.instances.is_empty() {
             return;
         }
@@ -54,27 +54,27 @@ impl<'a> Judge<'a> {
             draft.unknown(Reason::ObservationMalformed, message, evidence);
         }
         match self.input.moment {
-            Moment::Start => self.start(draft),
-            Moment::Handover => self.handover(draft),
+            Moment::Start => self.check_start(draft),
+            Moment::Handover => self.check_handover(draft),
             _ => {
-                self.transition(draft, Status::Block);
-                self.complete(draft, self.cluster.instances, Status::Block);
+                self.check_transition(draft, Status::Block);
+                self.check_instances(draft, self.cluster.instances, Status::Block);
             }
         }
     }
 
-    fn start(&self, draft: &mut Draft<'_>) {
-        let here = self.made_here || self.instances.iter().any(|pod| self.may_be_on_target(pod));
+    fn check_start(&self, draft: &mut Draft<'_>) {
+        let here = self.creating_on_target || self.instances.iter().any(|pod| self.may_be_on_target(pod));
         let status = if here { Status::Block } else { Status::Warn };
-        self.transition(draft, status);
-        self.complete(draft, self.cluster.instances, status);
+        self.check_transition(draft, status);
+        self.check_instances(draft, self.cluster.instances, status);
         if self.instances.iter().any(|pod| self.may_be_on_target(pod) && self.is_primary(pod)) {
-            self.primary_can_move(draft);
+            self.check_primary_can_move(draft);
         }
     }
 
-    fn handover(&self, draft: &mut Draft<'_>) {
-        self.transition(draft, Status::Block);
+    fn check_handover(&self, draft: &mut Draft<'_>) {
+        self.check_transition(draft, Status::Block);
         let single = self.cluster.instances == 1 && !self.cluster.budget;
         if self.input.strategy == Strategy::CordonOnly || single {
             return;
@@ -89,14 +89,14 @@ impl<'a> Judge<'a> {
             let evidence = Evidence::new(&self.object, "status.currentPrimary", &pod.metadata.name, "on another node");
             draft.block(Reason::DatabasePrimaryOnTarget, message, evidence);
         }
-        self.complete(draft, self.cluster.instances - 1, Status::Block);
+        self.check_instances(draft, self.cluster.instances - 1, Status::Block);
     }
 
     /// Whether somebody is at work on who is the primary.
-    fn transition(&self, draft: &mut Draft<'_>, status: Status) {
+    fn check_transition(&self, draft: &mut Draft<'_>, status: Status) {
         let (cluster, name) = (self.cluster, self.name());
         let problem = if cluster.current_primary.is_empty() || cluster.current_primary != cluster.target_primary {
-            let (now, wanted) = (told(&cluster.current_primary), told(&cluster.target_primary));
+            let (now, wanted) = (or_none(&cluster.current_primary), or_none(&cluster.target_primary));
             let message = format!("PostgreSQL cluster {name} is switching over from {now} to {wanted}");
             Some((message, Evidence::new(&self.object, "status.currentPrimary", now, wanted)))
         } else if cluster.fenced {
@@ -116,10 +116,10 @@ impl<'a> Judge<'a> {
     }
 
     /// Whether that many instances are ready. Condition Ready is asked where all must be.
-    fn complete(&self, draft: &mut Draft<'_>, wanted: i64, status: Status) {
+    fn check_instances(&self, draft: &mut Draft<'_>, wanted: i64, status: Status) {
         let (cluster, name) = (self.cluster, self.name());
         if cluster.ready_instances < wanted {
-            let (ready, phase) = (cluster.ready_instances, told(&cluster.phase));
+            let (ready, phase) = (cluster.ready_instances, or_none(&cluster.phase));
             let message = format!("PostgreSQL cluster {name} has {ready} of {wanted} instances ready ({phase})");
             let evidence = Evidence::new(&self.object, "status.readyInstances", ready.to_string(), wanted.to_string());
             self.add(draft, status, Reason::DatabaseIncomplete, message, evidence);
@@ -127,14 +127,14 @@ impl<'a> Judge<'a> {
         if wanted < cluster.instances || cluster.ready() == Some(TriState::True) {
             return;
         }
-        let says = cluster.ready().map_or("missing", TriState::as_str);
-        let message = format!("PostgreSQL cluster {name} is not Ready: {} ({says})", told(&cluster.phase));
-        let evidence = Evidence::new(&self.object, "status.conditions[Ready]", says, "True");
+        let ready_status = cluster.ready().map_or("missing", TriState::as_str);
+        let message = format!("PostgreSQL cluster {name} is not Ready: {} ({ready_status})", or_none(&cluster.phase));
+        let evidence = Evidence::new(&self.object, "status.conditions[Ready]", ready_status, "True");
         self.add(draft, status, Reason::DatabaseIncomplete, message, evidence);
     }
 
     fn add(&self, draft: &mut Draft<'_>, status: Status, reason: Reason, message: String, evidence: Evidence) {
-        let known = self.no_worse(&evidence);
+        let known = self.is_no_worse(&evidence);
         let (status, message) =
             if known { (Status::Warn, format!("{message} (as at the start)")) } else { (status, message) };
         draft.add(status, reason, message, None, vec![evidence]);
@@ -142,7 +142,7 @@ impl<'a> Judge<'a> {
 
     /// Whether it was so, or worse, when the run began: at handover too, for a cluster that has nothing on the target
     /// and was only warned of.
-    fn no_worse(&self, evidence: &Evidence) -> bool {
+    fn is_no_worse(&self, evidence: &Evidence) -> bool {
         let Some(run) = self.input.run else { return false };
         if self.input.moment == Moment::Start {
             return false;
@@ -158,7 +158,7 @@ impl<'a> Judge<'a> {
         })
     }
 
-    fn primary_can_move(&self, draft: &mut Draft<'_>) {
+    fn check_primary_can_move(&self, draft: &mut Draft<'_>) {
         let (cluster, name, target) = (self.cluster, self.name(), &self.input.target);
         let candidate = self.instances.iter().any(|pod| self.may_take_over(pod));
         let why = if cluster.instances == 1 {
@@ -196,7 +196,7 @@ impl<'a> Judge<'a> {
     fn may_be_on_target(&self, pod: &Pod) -> bool {
         match pod.node_name.as_deref() {
             Some(node) => node == self.input.target,
-            None => pod.says_ready() || self.cluster.ready_instances >= self.cluster.instances,
+            None => pod.has_ready_condition() || self.cluster.ready_instances >= self.cluster.instances,
         }
     }
 
@@ -219,13 +219,13 @@ fn is_instance(pod: &Pod, cluster: &Cluster) -> bool {
 }
 
 /// The pod of a Job that fills a new instance: cut short, it leaves the cluster stuck (cloudnative-pg#8882).
-fn makes_instance(pod: &Pod, cluster: &Cluster) -> bool {
+fn creates_instance(pod: &Pod, cluster: &Cluster) -> bool {
     let labels = &pod.metadata.labels;
     let here = [cluster.metadata.namespace.as_str(), ""].contains(&pod.metadata.namespace.as_str());
     let of = labels.get("cnpg.io/cluster").is_none_or(|name| *name == cluster.metadata.name);
-    here && of && (labels.contains_key("cnpg.io/jobRole") || pod.is_of("Job")) && !pod.is_finished()
+    here && of && (labels.contains_key("cnpg.io/jobRole") || pod.is_controlled_by("Job")) && !pod.is_finished()
 }
 
-const fn told(text: &str) -> &str {
+const fn or_none(text: &str) -> &str {
     if text.is_empty() { "none" } else { text }
 }

@@ -232,7 +232,7 @@ const HEALTHY: &[Row] = &[
     ("whole again", three, same, settle, Status::Pass, Reason::Passed, "all 1 PostgreSQL clusters are whole"),
 ];
 
-const SICK: &[Row] = &[
+const UNHEALTHY: &[Row] = &[
     (
         "B67: the only replica is on a cordoned node",
         || spread(&["worker2", "worker1"]),
@@ -460,8 +460,8 @@ const SICK: &[Row] = &[
 ];
 
 #[test]
-fn clusters_are_judged_by_what_the_moment_needs() {
-    TABLE.check(HEALTHY.iter().chain(SICK));
+fn checks_depend_on_the_moment() {
+    TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
 }
 
 /// What may go without a stop: the end of what was done, and why that is right.
@@ -483,26 +483,26 @@ const ALLOWED: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn no_gap_makes_a_blocking_cluster_fine() {
-    assert_allowed(&TABLE.survivors(SICK.iter().filter(|row| row.4 == Status::Block)), ALLOWED);
+fn mutations_do_not_turn_a_block_into_a_pass() {
+    assert_allowed(&TABLE.survivors(UNHEALTHY.iter().filter(|row| row.4 == Status::Block)), ALLOWED);
 }
 
 #[test]
-fn what_was_no_better_at_the_start_holds_nobody() {
+fn preexisting_problem_warns_unless_worse() {
     let rows = [("as then", 1, Status::Warn), ("better", 2, Status::Warn), ("worse", 0, Status::Block)];
     for moment in [Moment::Handover, Moment::Settle] {
         for (name, ready, status) in rows {
-            let sick = |ready: i64| {
+            let unhealthy = |ready: i64| {
                 let mut world = spread(&["worker1", "worker3", "worker3"]);
                 pg(&mut world)["status"]["readyInstances"] = json!(ready);
                 world
             };
-            let then = sick(1).case().ask(&GATE);
+            let then = unhealthy(1).case().evaluate(&GATE);
             assert_eq!(then.status, Status::Warn, "nothing is on the target");
-            let mut case = sick(ready).case();
+            let mut case = unhealthy(ready).case();
             case.moment = moment;
             case.run = Some(RunContext { baseline: vec![then], ..RunContext::default() });
-            let finding = case.ask(&GATE);
+            let finding = case.evaluate(&GATE);
             let wanted = if moment == Moment::Handover && ready == 2 { Status::Pass } else { status };
             assert_eq!(finding.status, wanted, "{name} at {moment}: {finding:?}");
         }
@@ -510,16 +510,16 @@ fn what_was_no_better_at_the_start_holds_nobody() {
 }
 
 #[test]
-fn what_is_installed_and_cannot_be_read_is_unknown() {
+fn unreadable_installed_kind_is_unknown() {
     for kind in FailureKind::ALL {
         let mut case = three().case();
         case.facts.cnpg_clusters = failed(*kind);
-        assert_eq!(case.ask(&GATE).status, Status::Unknown, "{kind}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "{kind}");
         let mut case = three().case();
         case.facts.cnpg_pods = Observation::Failed { kind: *kind, detail: "no".to_owned(), at: case.now };
-        assert_eq!(case.ask(&GATE).status, Status::Unknown, "{kind}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "{kind}");
     }
     let mut case = three().case();
     case.facts.cnpg_pods = Observation::NotAsked;
-    assert_eq!(case.ask(&GATE).status, Status::Unknown, "clusters and no pods");
+    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "clusters and no pods");
 }

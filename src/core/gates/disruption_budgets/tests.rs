@@ -23,7 +23,7 @@ fn same(_: &mut World) {}
 fn start(_: &mut Case) {}
 
 #[test]
-fn what_can_never_be_evicted_blocks_and_what_waits_is_told() {
+fn permanent_budgets_block_and_exhausted_budgets_warn() {
     let rows: [Row; 13] = [
         ("one at a time", same, start, Status::Pass, Reason::Passed, "worker2 has 2 pods to evict in 1 wave"),
         (
@@ -154,7 +154,7 @@ fn what_can_never_be_evicted_blocks_and_what_waits_is_told() {
 }
 
 #[test]
-fn no_gap_makes_a_budget_that_never_allows_fine() {
+fn mutations_do_not_turn_a_block_into_a_pass() {
     let mut world = world();
     *world.of(SourceId::TargetPods) = vec![pod("web-a")];
     world.of(SourceId::PodDisruptionBudgets)[0] = budget("web", 3, 3, 3);

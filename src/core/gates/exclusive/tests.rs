@@ -51,17 +51,17 @@ fn run(node: &str, phase: &str) -> Value {
 type Row = (&'static str, fn(&mut Case), Status, Reason, &'static str);
 
 fn check(rows: &[Row]) {
-    for (row, bend, status, reason, message) in rows {
+    for (row, mutate, status, reason, message) in rows {
         let mut case = case();
-        bend(&mut case);
-        let finding = case.ask(&GATE);
+        mutate(&mut case);
+        let finding = case.evaluate(&GATE);
         assert_eq!((finding.status, finding.reason), (*status, *reason), "{row}: {finding:?}");
         assert!(finding.message.contains(message), "{row}: {}", finding.message);
     }
 }
 
 #[test]
-fn the_count_of_unavailable_others() {
+fn counts_other_unavailable_nodes() {
     use {Reason::TooManyUnavailable, Status::Block};
     let rows: [Row; 19] = [
         ("healthy", |_| {}, Status::Pass, Reason::Passed, "0 other nodes are unavailable, fewer than 1"),
@@ -395,7 +395,7 @@ fn kureds_lock() {
 }
 
 #[test]
-fn what_could_not_be_read() {
+fn unreadable_sources() {
     use {Reason::ObservationFailed, Status::Unknown};
     let rows: [Row; 11] = [
         (
@@ -496,11 +496,11 @@ fn what_could_not_be_read() {
 }
 
 #[test]
-fn no_missing_or_odd_field_makes_a_block_fine() {
+fn mutations_do_not_turn_a_block_into_a_pass() {
     let with_other = |other: &Value| {
         let mut case = case();
         case.facts.nodes = known(&[node("worker1"), node("worker2"), other.clone()]);
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     // A field that is not there or null means false to Kubernetes, and an object that lacks all of spec's members is
     // one without a cordon.
@@ -515,7 +515,7 @@ fn no_missing_or_odd_field_makes_a_block_fine() {
         let mut case = case();
         case.settings.limits.max_unavailable = 2;
         case.facts.nodes = known(&[node("worker1"), node("worker2"), other.clone()]);
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     mutation::check(
         &not_ready(node("worker3")),
@@ -530,7 +530,7 @@ fn no_missing_or_odd_field_makes_a_block_fine() {
     let with_run = |run: &Value| {
         let mut case = case();
         case.facts.maintenances = known(std::slice::from_ref(run));
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     // Creating a record drops its status: without one, or without a phase, it is Pending.
     mutation::check(
@@ -542,7 +542,7 @@ fn no_missing_or_odd_field_makes_a_block_fine() {
     let with_lock = |lock: &Value| {
         let mut case = case();
         case.facts.daemon_sets = known(&[kured(Some(&lock.to_string()))]);
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     let entry = json!({"nodeID": "worker3", "metadata": {"unschedulable": false}, "created": ago(9), "TTL": 0});
     mutation::check(&entry, &[], with_lock);
@@ -552,7 +552,7 @@ fn no_missing_or_odd_field_makes_a_block_fine() {
     let with_kured = |kured: &Value| {
         let mut case = case();
         case.facts.daemon_sets = known(std::slice::from_ref(kured));
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     // No annotation, no lock: kured gives a single lock back by deleting it.
     mutation::check(
@@ -567,12 +567,12 @@ fn no_missing_or_odd_field_makes_a_block_fine() {
 }
 
 #[test]
-fn the_evidence_is_one_line_a_node() {
+fn evidence_has_one_entry_per_node() {
     let mut case = case();
     case.settings.limits.max_unavailable = 2;
     case.facts.nodes =
         good(&NODES.map(|name| if name == "worker2" { node(name) } else { cordoned(not_ready(node(name))) }));
-    let finding = case.ask(&GATE);
+    let finding = case.evaluate(&GATE);
     let shown: Vec<_> = finding.evidence.iter().map(|one| (one.object.as_str(), one.value.as_str())).collect();
     assert_eq!(shown, [("Node worker1", "NotReady, cordoned"), ("Node worker3", "NotReady, cordoned")]);
     assert_eq!(finding.since.map(|since| since.to_string()).as_deref(), Some(ago(86_400).as_str()));

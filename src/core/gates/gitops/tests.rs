@@ -143,7 +143,7 @@ const HEALTHY: &[Row] = &[
     ),
 ];
 
-const SICK: &[Row] = &[
+const UNHEALTHY: &[Row] = &[
     (
         "a Kustomization fails",
         |w| ready(apps(w), "False", "HealthCheckFailed", "timeout waiting for: [Deployment/web status: 'InProgress']."),
@@ -202,12 +202,12 @@ const SICK: &[Row] = &[
 ];
 
 #[test]
-fn objects_are_judged_by_how_they_stand() {
-    TABLE.check(HEALTHY.iter().chain(SICK));
-    for row in HEALTHY.iter().chain(SICK) {
+fn findings_follow_the_object_status() {
+    TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
+    for row in HEALTHY.iter().chain(UNHEALTHY) {
         let name = row.0;
-        let by_default = GATE.ask(&TABLE.case(row).input()).expect("asked");
-        assert!(!by_default.stops(), "{name}: by default it stops nobody");
+        let by_default = GATE.evaluate(&TABLE.case(row).input()).expect("asked");
+        assert!(!by_default.blocks(), "{name}: by default it stops nobody");
     }
 }
 
@@ -215,54 +215,54 @@ fn objects_are_judged_by_how_they_stand() {
 const ALLOWED: &[(&str, &str)] = &[("status.conditions.1 deleted", "it is not stalled any more")];
 
 #[test]
-fn no_gap_makes_a_failing_object_fine() {
-    assert_exactly_allowed(&TABLE.survivors(SICK), ALLOWED);
+fn mutations_do_not_turn_a_block_into_a_pass() {
+    assert_exactly_allowed(&TABLE.survivors(UNHEALTHY), ALLOWED);
 }
 
 #[test]
-fn what_was_so_at_the_start_only_warns_afterwards() {
+fn preexisting_failure_only_warns_after_the_reboot() {
     for moment in [Moment::Verify, Moment::Settle] {
-        let row = &SICK[0];
-        let then = TABLE.case(row).ask(&GATE);
+        let row = &UNHEALTHY[0];
+        let then = TABLE.case(row).evaluate(&GATE);
         let mut case = TABLE.case(row);
         case.moment = moment;
         case.run = Some(RunContext { baseline: vec![then], ..RunContext::default() });
-        assert_eq!(case.ask(&GATE).status, Status::Warn, "{moment}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Warn, "{moment}");
         case.run = Some(RunContext::default());
-        assert_eq!(case.ask(&GATE).status, Status::Block, "{moment}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Block, "{moment}");
     }
 }
 
 #[test]
-fn it_is_asked_when_the_settings_say_so() {
-    let asked = |case: &Case| super::super::evaluate(&case.input()).iter().any(|finding| finding.gate == GATE.id);
+fn runs_at_the_configured_moments() {
+    let evaluated = |case: &Case| super::super::evaluate(&case.input()).iter().any(|finding| finding.gate == GATE.id);
     let mut case = flux().case();
-    assert!(asked(&case), "at the start by default");
+    assert!(evaluated(&case), "at the start by default");
     handover(&mut case);
-    assert!(!asked(&case), "and not later");
+    assert!(!evaluated(&case), "and not later");
     case.settings.gitops.moments = vec![Moment::Handover];
-    assert!(asked(&case));
+    assert!(evaluated(&case));
     assert!(super::super::sources_of(Moment::Handover, &case.settings).contains(&SourceId::FluxKustomizations));
     assert!(!super::super::sources_of(Moment::Settle, &case.settings).contains(&SourceId::FluxKustomizations));
     case.settings.gates.insert(GATE.id, Policy::Off);
-    assert!(!asked(&case));
+    assert!(!evaluated(&case));
 }
 
 #[test]
-fn what_was_not_read_is_unknown() {
+fn unreadable_source_is_unknown() {
     for kind in FailureKind::ALL {
         let mut case = flux().case();
         case.facts.flux_kustomizations = failed(*kind);
-        assert_eq!(case.ask(&GATE).status, Status::Unknown, "Kustomizations {kind}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "Kustomizations {kind}");
         let mut case = flux().case();
         case.facts.flux_helm_releases = failed(*kind);
-        assert_eq!(case.ask(&GATE).status, Status::Unknown, "HelmReleases {kind}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "HelmReleases {kind}");
         let mut case = World::healthy().case();
         case.facts.flux_helm_releases = failed(*kind);
-        assert_eq!(case.ask(&GATE).status, Status::Unknown, "HelmReleases alone {kind}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "HelmReleases alone {kind}");
     }
     let mut case = flux().case();
     handover(&mut case);
     case.facts.flux_kustomizations = Observation::NotAsked;
-    assert_eq!(case.ask(&GATE).status, Status::Unknown, "a run always asks");
+    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "a run always asks");
 }

@@ -1,6 +1,6 @@
 //! Table of gate `kubelet-reachability`.
 
-mod beside;
+mod caveats;
 
 use serde_json::{Value, json};
 
@@ -14,7 +14,7 @@ use crate::matrix::{ApiServer, Cell, CellVerdict, Matrix, Probe, Readiness};
 const SERVERS: [&str; 3] = NODES;
 
 /// The text of a tunnel that is not there, as kube-apiserver 1.34 gives it.
-const CUT: &str =
+const NO_TUNNEL: &str =
     "error dialing backend: proxy error from 127.0.0.1:6443 while dialing 10.0.0.3:10250, code 502: 502 Bad Gateway";
 
 fn api_server(name: &str) -> ApiServer {
@@ -34,7 +34,7 @@ fn matrix(case: &mut Case, nodes: &[&str], rows: &[&str]) {
         for (node, sign) in nodes.iter().zip(row.chars()) {
             let (verdict, detail) = match sign {
                 '.' => (CellVerdict::Green, "404 by the kubelet, healthz ok"),
-                'x' => (CellVerdict::Broken, CUT),
+                'x' => (CellVerdict::Broken, NO_TUNNEL),
                 'u' => (CellVerdict::Unhealthy, "500 [-]syncloop failed"),
                 'd' => (CellVerdict::ServerDown, "connection refused"),
                 '?' => (CellVerdict::Unknown, "403"),
@@ -80,18 +80,18 @@ type Row = (&'static str, &'static [&'static str], fn(&mut Case), Status, Reason
 
 fn check(moment: Moment, rows: &[Row]) {
     assert!(GATE.moments.contains(&moment));
-    for (row, signs, bend, status, reason, message) in rows {
+    for (row, signs, mutate, status, reason, message) in rows {
         let mut case = case(moment, signs);
-        bend(&mut case);
-        let finding = case.ask(&GATE);
+        mutate(&mut case);
+        let finding = case.evaluate(&GATE);
         assert_eq!((finding.status, finding.reason), (*status, *reason), "{row} at {moment}: {finding:?}");
         assert!(finding.message.contains(message), "{row} at {moment}: {}", finding.message);
         assert!(finding.message.len() < 1_000, "{row}: too long for an Event");
     }
 }
 
-const GREEN: &[&str] = &["...", "...", "..."];
-const AS_IT_IS: fn(&mut Case) = |_| {};
+const ALL_REACHABLE: &[&str] = &["...", "...", "..."];
+const UNCHANGED: fn(&mut Case) = |_| {};
 
 use Reason::{APIServerUnreachable, KubeletPathUnknown, KubeletUnhealthy, KubeletUnreachable};
 use Status::{Block, NotApplicable, Pass, Unknown, Warn};
@@ -107,8 +107,8 @@ fn start() {
     let rows: [Row; 16] = [
         (
             "all green",
-            GREEN,
-            AS_IT_IS,
+            ALL_REACHABLE,
+            UNCHANGED,
             Pass,
             Reason::Passed,
             "all 9 paths from 3 API servers to the kubelets are whole",
@@ -116,7 +116,7 @@ fn start() {
         (
             "B02: one pair, before anything is touched",
             &["..x", "...", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "API server worker1 has no session to worker3's agent (broken: error dialing",
@@ -124,7 +124,7 @@ fn start() {
         (
             "B02: and whom to suspect",
             &["..x", "...", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "; every other pair works; making worker3's agent connect again (on k3s: restart k3s-agent there, on a server k3s) is what helped in known cases; maint will not do it",
@@ -147,7 +147,7 @@ fn start() {
         (
             "B01: a server that came late",
             &[".xx", "...", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "API server worker1 reaches no other node's kubelet by a fresh connection",
@@ -155,7 +155,7 @@ fn start() {
         (
             "B03: cells that flap, red in this sweep",
             &[".x.", "..x", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "API server worker1 has no session to worker2's agent",
@@ -194,7 +194,7 @@ fn start() {
         (
             "a dead kubelet",
             &["..x", "..x", "..x"],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "no API server reaches the kubelet of node worker3 by a fresh connection",
@@ -202,7 +202,7 @@ fn start() {
         (
             "everything",
             &[".xx", "x.x", "xx."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "everything at once: the network, TLS or rights between API servers and kubelets are the suspect",
@@ -210,7 +210,7 @@ fn start() {
         (
             "an API server that does not answer: one problem, not three",
             &["ddd", "...", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             APIServerUnreachable,
             "API server worker1 does not answer, so no kubelet is reached through it (worker1:6443, server-down: connection refused); bringing it back is for a person, maint will not do it",
@@ -218,7 +218,7 @@ fn start() {
         (
             "an unhealthy kubelet",
             &["..u", "..u", "..u"],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnhealthy,
             "the kubelet of node worker3 is reached through API server worker1, worker2, worker3, and does not answer that it is healthy (unhealthy: 500 [-]syncloop failed)",
@@ -226,7 +226,7 @@ fn start() {
         (
             "an answer that proves nothing",
             &["...", ".?.", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Unknown,
             KubeletPathUnknown,
             "1 of 9 paths could not be judged: API server worker2 to node worker2 (unknown: 403)",
@@ -234,7 +234,7 @@ fn start() {
         (
             "the target's own cells count",
             &[".x.", ".x.", ".x."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "no API server reaches the kubelet of node worker2",
@@ -242,7 +242,7 @@ fn start() {
         (
             "a block wins over an unknown, and both are counted",
             &["..x", ".?.", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "maint will not do it; and 1 more",
@@ -252,19 +252,26 @@ fn start() {
 }
 
 #[test]
-fn what_the_sweep_lacks() {
+fn paths_missing_from_the_sweep() {
     let rows: [Row; 8] = [
         (
             "a cell",
             &["...", ".. ", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Unknown,
             KubeletPathUnknown,
             "API server worker2 to node worker3 (not in the sweep)",
         ),
-        ("a column", &[".. ", ".. ", ".. "], AS_IT_IS, Unknown, KubeletPathUnknown, "3 of 9 paths could not be judged"),
-        ("a row", &["...", "...", "   "], AS_IT_IS, Unknown, KubeletPathUnknown, "3 of 9 paths could not be judged"),
-        ("all of it", &["", "", ""], AS_IT_IS, Unknown, KubeletPathUnknown, "9 of 9 paths could not be judged"),
+        (
+            "a column",
+            &[".. ", ".. ", ".. "],
+            UNCHANGED,
+            Unknown,
+            KubeletPathUnknown,
+            "3 of 9 paths could not be judged",
+        ),
+        ("a row", &["...", "...", "   "], UNCHANGED, Unknown, KubeletPathUnknown, "3 of 9 paths could not be judged"),
+        ("all of it", &["", "", ""], UNCHANGED, Unknown, KubeletPathUnknown, "9 of 9 paths could not be judged"),
         (
             "B01: a server that stopped is still expected, whatever the sweep has",
             &["...", "...", "   "],
@@ -278,7 +285,7 @@ fn what_the_sweep_lacks() {
         ),
         (
             "no API server is known",
-            GREEN,
+            ALL_REACHABLE,
             |c| c.facts.api_servers = Observation::Known { value: vec![], at: now() },
             Unknown,
             KubeletPathUnknown,
@@ -286,7 +293,7 @@ fn what_the_sweep_lacks() {
         ),
         (
             "the API servers were not asked",
-            GREEN,
+            ALL_REACHABLE,
             |c| c.facts.api_servers = Observation::NotAsked,
             Unknown,
             Reason::NotAsked,
@@ -294,7 +301,7 @@ fn what_the_sweep_lacks() {
         ),
         (
             "the sweep failed",
-            GREEN,
+            ALL_REACHABLE,
             |c| {
                 c.facts.matrix =
                     Observation::Failed { kind: FailureKind::Forbidden, detail: "nodes/proxy".into(), at: now() }
@@ -309,29 +316,29 @@ fn what_the_sweep_lacks() {
     let not_asked = |c: &mut Case| c.facts.matrix = Observation::NotAsked;
     check(
         Moment::Start,
-        &[("a dump", GREEN, not_asked, NotApplicable, Reason::NotAsked, "only a live cluster can say")],
+        &[("a dump", ALL_REACHABLE, not_asked, NotApplicable, Reason::NotAsked, "only a live cluster can say")],
     );
     let message = "nothing asked for matrix";
-    check(Moment::Verify, &[("a run always asks", GREEN, not_asked, Unknown, Reason::NotAsked, message)]);
+    check(Moment::Verify, &[("a run always asks", ALL_REACHABLE, not_asked, Unknown, Reason::NotAsked, message)]);
 
-    let mut old = case(Moment::Start, GREEN);
+    let mut old = case(Moment::Start, ALL_REACHABLE);
     let Observation::Known { at, .. } = &mut old.facts.matrix else { panic!("a matrix") };
     *at = now() - jiff::SignedDuration::from_secs(61);
-    let finding = old.ask(&GATE);
+    let finding = old.evaluate(&GATE);
     assert_eq!((finding.status, finding.reason), (Unknown, Reason::ObservationStale));
     assert_eq!(finding.message, "what is known of matrix is 61 s old, allowed are 60 s");
 }
 
 #[test]
-fn of_two_answers_for_a_pair_the_worse_counts() {
+fn worse_of_two_results_for_a_path_counts() {
     for order in [[0, 1], [1, 0]] {
-        let mut case = case(Moment::Start, GREEN);
+        let mut case = case(Moment::Start, ALL_REACHABLE);
         let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
         let mut twice = [value.cells[1].clone(), value.cells[1].clone()];
         twice[1].verdict = CellVerdict::Broken;
         value.cells.remove(1);
         value.cells.extend(order.map(|index| twice[index].clone()));
-        assert_eq!(case.ask(&GATE).status, Block, "{order:?}");
+        assert_eq!(case.evaluate(&GATE).status, Block, "{order:?}");
     }
 }
 
@@ -340,22 +347,22 @@ fn handover_leaves_the_target_out() {
     let rows: [Row; 4] = [
         (
             "all green",
-            GREEN,
-            AS_IT_IS,
+            ALL_REACHABLE,
+            UNCHANGED,
             Pass,
             Reason::Passed,
             "all 4 paths from 3 API servers to the kubelets are whole (without worker2)",
         ),
-        ("only the target's are red", &[".x.", "xxx", ".x."], AS_IT_IS, Pass, Reason::Passed, "all 4 paths"),
+        ("only the target's are red", &[".x.", "xxx", ".x."], UNCHANGED, Pass, Reason::Passed, "all 4 paths"),
         (
             "another pair",
             &["..x", "...", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "API server worker1 has no session to worker3's agent",
         ),
-        ("another pair is unknown", &["..?", "...", "..."], AS_IT_IS, Unknown, KubeletPathUnknown, "1 of 4 paths"),
+        ("another pair is unknown", &["..?", "...", "..."], UNCHANGED, Unknown, KubeletPathUnknown, "1 of 4 paths"),
     ];
     check(Moment::Handover, &rows);
 }
@@ -363,12 +370,12 @@ fn handover_leaves_the_target_out() {
 #[test]
 fn verify() {
     let rows: [Row; 13] = [
-        ("all green", GREEN, AS_IT_IS, Pass, Reason::Passed, "all 9 paths"),
+        ("all green", ALL_REACHABLE, UNCHANGED, Pass, Reason::Passed, "all 9 paths"),
         (
             "unknown before the run is no excuse for a red one",
             &["..x", "...", "..."],
             |c| {
-                let mut old = waived("worker1", "worker3");
+                let mut old = overridden("worker1", "worker3");
                 old.evidence[0].value = "unknown: 403".into();
                 c.run = Some(RunContext { baseline: vec![old], ..RunContext::default() });
             },
@@ -379,7 +386,7 @@ fn verify() {
         (
             "B01: the target came late",
             &["...", "x.x", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "every other pair works; worker2 came late and its peers never dialled it: restarting k3s on worker2, else k3s or k3s-agent on its peers, one at a time, is what helped in known cases",
@@ -387,7 +394,7 @@ fn verify() {
         (
             "B05, B09: the target's tunnels",
             &[".x.", "...", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "API server worker1 has no session to worker2's agent",
@@ -395,7 +402,7 @@ fn verify() {
         (
             "any other pair while both its ends are Ready",
             &["..x", "...", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             KubeletUnreachable,
             "API server worker1 has no session to worker3's agent",
@@ -435,7 +442,7 @@ fn verify() {
         (
             "a pair of the target is unknown",
             &[".?.", "...", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Unknown,
             KubeletPathUnknown,
             "1 of 9 paths",
@@ -443,7 +450,7 @@ fn verify() {
         (
             "the target's API server does not answer",
             &["...", "ddd", "..."],
-            AS_IT_IS,
+            UNCHANGED,
             Block,
             APIServerUnreachable,
             "API server worker2 does not answer, so no kubelet is reached through it (worker2:6443, ",
@@ -451,7 +458,7 @@ fn verify() {
         (
             "B03: red before the run, and waived",
             &["..x", "...", "..."],
-            |c| c.run = Some(RunContext { baseline: vec![waived("worker1", "worker3")], ..RunContext::default() }),
+            |c| c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() }),
             Warn,
             KubeletUnreachable,
             "it was so before the run",
@@ -459,7 +466,7 @@ fn verify() {
         (
             "another pair was red before the run",
             &["..x", "...", "..."],
-            |c| c.run = Some(RunContext { baseline: vec![waived("worker2", "worker3")], ..RunContext::default() }),
+            |c| c.run = Some(RunContext { baseline: vec![overridden("worker2", "worker3")], ..RunContext::default() }),
             Block,
             KubeletUnreachable,
             "maint will not do it",
@@ -468,7 +475,7 @@ fn verify() {
     check(Moment::Verify, &rows);
 }
 
-fn waived(server: &str, node: &str) -> Finding {
+fn overridden(server: &str, node: &str) -> Finding {
     Finding {
         gate: GateId::KubeletReachability,
         status: Warn,
@@ -488,9 +495,9 @@ fn waived(server: &str, node: &str) -> Finding {
 }
 
 #[test]
-fn settle_asks_everything() {
+fn settle_checks_all_paths() {
     let rows: [Row; 3] = [
-        ("all green", GREEN, AS_IT_IS, Pass, Reason::Passed, "all 9 paths"),
+        ("all green", ALL_REACHABLE, UNCHANGED, Pass, Reason::Passed, "all 9 paths"),
         (
             "a node that is not Ready is no excuse any more",
             &["..x", "..x", "..x"],
@@ -502,7 +509,7 @@ fn settle_asks_everything() {
         (
             "red before the run",
             &["..x", "...", "..."],
-            |c| c.run = Some(RunContext { baseline: vec![waived("worker1", "worker3")], ..RunContext::default() }),
+            |c| c.run = Some(RunContext { baseline: vec![overridden("worker1", "worker3")], ..RunContext::default() }),
             Warn,
             KubeletUnreachable,
             "it was so before the run",
@@ -529,12 +536,19 @@ fn with_workers(case: &mut Case, rows: &[&str]) {
 }
 
 #[test]
-fn what_counts_under_a_limit() {
+fn tolerates_failed_workers_below_the_limit() {
     let rows: [Row; 11] = [
-        ("all green", GREEN, |c| with_workers(c, &[".....", ".....", "....."]), Pass, Reason::Passed, "all 15 paths"),
+        (
+            "all green",
+            ALL_REACHABLE,
+            |c| with_workers(c, &[".....", ".....", "....."]),
+            Pass,
+            Reason::Passed,
+            "all 15 paths",
+        ),
         (
             "one worker and a limit of 1",
-            GREEN,
+            ALL_REACHABLE,
             |c| with_workers(c, &["...x.", "...x.", "...x."]),
             Block,
             KubeletUnreachable,
@@ -542,7 +556,7 @@ fn what_counts_under_a_limit() {
         ),
         (
             "one worker of two",
-            GREEN,
+            ALL_REACHABLE,
             |c| {
                 c.settings.limits.max_unavailable = 2;
                 with_workers(c, &["...x.", "...x.", "...x."]);
@@ -553,7 +567,7 @@ fn what_counts_under_a_limit() {
         ),
         (
             "two workers of two",
-            GREEN,
+            ALL_REACHABLE,
             |c| {
                 c.settings.limits.max_unavailable = 2;
                 with_workers(c, &["...x.", "...x.", "....?"]);
@@ -564,7 +578,7 @@ fn what_counts_under_a_limit() {
         ),
         (
             "a control-plane node, strictly",
-            GREEN,
+            ALL_REACHABLE,
             |c| {
                 c.settings.limits.max_unavailable = 9;
                 with_workers(c, &["..x..", ".....", "....."]);
@@ -575,7 +589,7 @@ fn what_counts_under_a_limit() {
         ),
         (
             "an API server that does not answer, strictly",
-            GREEN,
+            ALL_REACHABLE,
             |c| {
                 c.settings.limits.max_unavailable = 9;
                 with_workers(c, &["ddddd", ".....", "....."]);
@@ -586,7 +600,7 @@ fn what_counts_under_a_limit() {
         ),
         (
             "the target is a worker, strictly",
-            GREEN,
+            ALL_REACHABLE,
             |c| {
                 c.settings.limits.max_unavailable = 9;
                 c.target = "a4".into();
@@ -598,7 +612,7 @@ fn what_counts_under_a_limit() {
         ),
         (
             "an ignored worker is not asked",
-            GREEN,
+            ALL_REACHABLE,
             |c| {
                 c.settings.limits.ignore_nodes = vec!["a4".into(), "worker3".into()];
                 with_workers(c, &["...x.", "...x.", "...  "]);
@@ -609,7 +623,7 @@ fn what_counts_under_a_limit() {
         ),
         (
             "too large to be asked in full: the column of the target",
-            GREEN,
+            ALL_REACHABLE,
             |c| {
                 with_workers(c, &["...  ", ".....", "...  "]);
                 only_around(c, "worker2");
@@ -628,7 +642,7 @@ fn what_counts_under_a_limit() {
         ),
         (
             "around another node",
-            GREEN,
+            ALL_REACHABLE,
             |c| only_around(c, "worker3"),
             Unknown,
             KubeletPathUnknown,
@@ -652,26 +666,26 @@ fn a_server_outside_the_cluster_has_no_diagonal() {
     value[0].node = None;
     let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
     value.cells[0].diagonal = false;
-    let finding = case.ask(&GATE);
+    let finding = case.evaluate(&GATE);
     assert!(finding.message.starts_with("API server worker1 reaches no other node's kubelet"), "{}", finding.message);
     assert_eq!(finding.evidence.len(), 3);
 }
 
 #[test]
-fn no_verdict_but_green_lets_a_pair_pass() {
+fn only_a_reachable_path_passes() {
     // Every cell in turn takes every verdict, or is gone: only green goes on, at every moment that asks for the pair.
     for moment in [Moment::Start, Moment::Verify, Moment::Settle] {
         for index in 0..9 {
             for verdict in CellVerdict::ALL.iter().copied().map(Some).chain([None]) {
-                let mut case = case(moment, GREEN);
+                let mut case = case(moment, ALL_REACHABLE);
                 let Observation::Known { value, .. } = &mut case.facts.matrix else { panic!("a matrix") };
                 match verdict {
                     Some(verdict) => value.cells[index].verdict = verdict,
                     None => drop(value.cells.remove(index)),
                 }
-                let finding = case.ask(&GATE);
+                let finding = case.evaluate(&GATE);
                 assert_eq!(
-                    finding.stops(),
+                    finding.blocks(),
                     verdict != Some(CellVerdict::Green),
                     "{moment} {index} {verdict:?}: {finding:?}"
                 );

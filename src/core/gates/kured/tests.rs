@@ -15,54 +15,54 @@ fn pod(world: &mut World) -> &mut Value {
     world.named(SourceId::KuredPods, "kured-worker2")
 }
 
-fn args(world: &mut World, words: &[&str]) {
+fn args(world: &mut World, arguments: &[&str]) {
     let container = &mut pod(world)["spec"]["containers"][0];
-    container["args"].as_array_mut().expect("arguments").extend(words.iter().map(|word| json!(word)));
+    container["args"].as_array_mut().expect("arguments").extend(arguments.iter().map(|argument| json!(argument)));
 }
 
 fn lock(world: &mut World, text: &str) {
     world.named(SourceId::DaemonSets, "kured")["metadata"]["annotations"][LOCK] = json!(text);
 }
 
-fn ours(uid: &str) -> String {
+fn maint_entry(uid: &str) -> String {
     json!({"nodeID": "maint:worker3", "metadata": {"unschedulable": true}, "created": ago(60), "TTL": 0,
         "maint": {"maintenance": uid}})
     .to_string()
 }
 
-fn record(uid: &str, node: &str, annotations: Value) -> Value {
+fn maintenance(uid: &str, node: &str, annotations: Value) -> Value {
     json!({
         "metadata": {"name": format!("{node}-1"), "uid": uid, "annotations": annotations},
         "spec": {"nodeName": node}, "status": {"phase": "BackingOut"},
     })
 }
 
-fn asked(source: &str) -> Value {
+fn query_annotation(source: &str) -> Value {
     let text = json!({"at": ago(60), "answer": "gates", "epoch": 0, "source": source}).to_string();
     json!({"maint.dev/asked": text})
 }
 
-type Bend = fn(&mut World);
-type Row = (&'static str, Bend, Status, Reason, &'static str);
+type Mutation = fn(&mut World);
+type Row = (&'static str, Mutation, Status, Reason, &'static str);
 
-fn ask(bend: Bend, shape: impl FnOnce(&mut Case)) -> Finding {
+fn evaluate(mutate: Mutation, configure: impl FnOnce(&mut Case)) -> Finding {
     let mut world = World::healthy().with_kured();
-    bend(&mut world);
+    mutate(&mut world);
     let mut case = world.case();
-    shape(&mut case);
-    case.ask(&GATE)
+    configure(&mut case);
+    case.evaluate(&GATE)
 }
 
-fn check(rows: &[Row], shape: impl Fn(&mut Case)) {
-    for (row, bend, status, reason, message) in rows {
-        let finding = ask(*bend, &shape);
+fn check(rows: &[Row], configure: impl Fn(&mut Case)) {
+    for (row, mutate, status, reason, message) in rows {
+        let finding = evaluate(*mutate, &configure);
         assert_eq!((finding.status, finding.reason), (*status, *reason), "{row}: {finding:?}");
         assert!(finding.message.contains(message), "{row}: {}", finding.message);
     }
 }
 
 #[test]
-fn the_kured_of_the_target() {
+fn checks_the_kured_pod_on_the_target() {
     use {Reason::*, Status::*};
     let rows: [Row; 22] = [
         ("healthy", |_| {}, Pass, Passed, "kured 1.23.0 on worker2 asks maint every 1m"),
@@ -205,7 +205,7 @@ fn the_kured_of_the_target() {
 }
 
 #[test]
-fn the_lock_of_kured() {
+fn checks_the_lock() {
     use {Reason::*, Status::*};
     let rows: [Row; 14] = [
         (
@@ -250,8 +250,8 @@ fn the_lock_of_kured() {
         (
             "our hold of another record",
             |w| {
-                lock(w, &ours("u-3"));
-                *w.of(SourceId::Maintenances) = vec![record("u-3", "worker3", json!({}))];
+                lock(w, &maint_entry("u-3"));
+                *w.of(SourceId::Maintenances) = vec![maintenance("u-3", "worker3", json!({}))];
             },
             Block,
             KuredLockHeldByMaint,
@@ -260,12 +260,12 @@ fn the_lock_of_kured() {
         ),
         (
             "our hold of a record that is gone",
-            |w| lock(w, &ours("u-9")),
+            |w| lock(w, &maint_entry("u-9")),
             Block,
             KuredLockHeldByMaint,
             "`maint lock release --holder maint:worker3` frees it",
         ),
-        ("our own hold", |w| lock(w, &ours("uid-run")), Pass, Passed, ""),
+        ("our own hold", |w| lock(w, &maint_entry("uid-run")), Pass, Passed, ""),
         ("a foreign holder is told elsewhere", |w| lock(w, r#"{"nodeID":"worker1"}"#), Pass, Passed, ""),
         (
             "R6: a ghost in the only slot",
@@ -326,17 +326,17 @@ fn the_lock_of_kured() {
 }
 
 fn concurrency(world: &mut World, count: usize) {
-    let word = json!(format!("--concurrency={count}"));
+    let argument = json!(format!("--concurrency={count}"));
     let template = &mut world.named(SourceId::DaemonSets, "kured")["spec"]["template"]["spec"]["containers"][0]["args"];
-    template.as_array_mut().expect("arguments").push(word);
+    template.as_array_mut().expect("arguments").push(argument);
     args(world, &[&format!("--concurrency={count}")]);
 }
 
 #[test]
-fn who_acts_and_why_decides_whether_it_is_asked() {
-    type Shape = fn(&mut Case);
+fn applies_only_when_kured_reboots_the_node() {
+    type Configure = fn(&mut Case);
     let run = |action| Some(RunContext { maintenance_uid: "uid-run".into(), action, ..RunContext::default() });
-    let rows: [(&str, Option<RunContext>, Shape, Status); 6] = [
+    let rows: [(&str, Option<RunContext>, Configure, Status); 6] = [
         ("a look without a run", None, |_| {}, Status::Block),
         (
             "a scope that reboots nothing",
@@ -349,12 +349,12 @@ fn who_acts_and_why_decides_whether_it_is_asked() {
         ("a person acts", run(Some(Action::External)), |_| {}, Status::NotApplicable),
         ("an unreadable action", run(None), |_| {}, Status::Block),
     ];
-    for (row, context, shape, status) in rows {
-        let finding = ask(
+    for (row, context, configure, status) in rows {
+        let finding = evaluate(
             |w| args(w, &["--prometheus-url="]),
             |case| {
                 case.run = context;
-                shape(case);
+                configure(case);
             },
         );
         assert_eq!(finding.status, status, "{row}: {finding:?}");
@@ -362,7 +362,7 @@ fn who_acts_and_why_decides_whether_it_is_asked() {
 }
 
 #[test]
-fn an_unattended_wish_needs_kureds_word() {
+fn unattended_run_needs_a_request_from_kured() {
     use {Reason::*, Status::*};
     let start = |case: &mut Case| {
         case.run =
@@ -371,7 +371,7 @@ fn an_unattended_wish_needs_kureds_word() {
     let rows: [Row; 6] = [
         (
             "no word",
-            |w| *w.of(SourceId::Maintenances) = vec![record("u-2", "worker2", json!({}))],
+            |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", json!({}))],
             Block,
             KuredWishUnconfirmed,
             "nothing confirms that kured wants worker2 rebooted: no question of kured",
@@ -379,14 +379,14 @@ fn an_unattended_wish_needs_kureds_word() {
         ("no record", |_| {}, Block, KuredWishUnconfirmed, "no question of kured"),
         (
             "its question",
-            |w| *w.of(SourceId::Maintenances) = vec![record("u-2", "worker2", asked("kured"))],
+            |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("kured"))],
             Pass,
             Passed,
             "",
         ),
         (
             "a question from elsewhere",
-            |w| *w.of(SourceId::Maintenances) = vec![record("u-2", "worker2", asked("elsewhere"))],
+            |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", query_annotation("elsewhere"))],
             Block,
             KuredWishUnconfirmed,
             "that did not come from kured's pod or node",
@@ -403,7 +403,7 @@ fn an_unattended_wish_needs_kureds_word() {
         ),
         (
             "an unreadable question",
-            |w| *w.of(SourceId::Maintenances) = vec![record("u-2", "worker2", json!({"maint.dev/asked": "{}"}))],
+            |w| *w.of(SourceId::Maintenances) = vec![maintenance("u-2", "worker2", json!({"maint.dev/asked": "{}"}))],
             Block,
             KuredWishUnconfirmed,
             "; and 1 more",
@@ -411,14 +411,14 @@ fn an_unattended_wish_needs_kureds_word() {
     ];
     check(&rows, start);
     // A person needs no wish of kured, and neither does the hand-over: there the plan waits for a question.
-    for shape in
+    for configure in
         [(|case: &mut Case| case.trigger = Trigger::Manual) as fn(&mut Case), |case| case.moment = Moment::Handover]
     {
-        let finding = ask(
+        let finding = evaluate(
             |_| {},
             |case| {
                 start(case);
-                shape(case);
+                configure(case);
             },
         );
         assert_eq!(finding.status, Pass, "{finding:?}");
@@ -426,12 +426,12 @@ fn an_unattended_wish_needs_kureds_word() {
 }
 
 #[test]
-fn nothing_of_the_run_is_left_in_the_lock() {
+fn settle_requires_the_lock_to_be_released() {
     use {Reason::*, Status::*};
     let rows: [Row; 9] = [
         ("no lock at all", |_| {}, NotApplicable, NotInstalled, "there is no lock of kured"),
         ("released, multi", |w| lock(w, r#"{"maxOwners":2,"locks":[]}"#), Pass, Passed, "no longer names worker2"),
-        ("our own hold", |w| lock(w, &ours("uid-run")), Pass, Passed, ""),
+        ("our own hold", |w| lock(w, &maint_entry("uid-run")), Pass, Passed, ""),
         ("another node's", |w| lock(w, r#"{"nodeID":"worker1"}"#), Pass, Passed, ""),
         (
             "kured has not given it back",
@@ -447,7 +447,13 @@ fn nothing_of_the_run_is_left_in_the_lock() {
             KuredLockNotReleased,
             "it has expired, and kured will not give it back",
         ),
-        ("another record's hold", |w| lock(w, &ours("u-9")), Block, KuredLockHeldByMaint, "a run of ours that is gone"),
+        (
+            "another record's hold",
+            |w| lock(w, &maint_entry("u-9")),
+            Block,
+            KuredLockHeldByMaint,
+            "a run of ours that is gone",
+        ),
         ("garbage", |w| lock(w, "held by anna"), Unknown, KuredLockUnreadable, "is no JSON"),
         (
             "under another key",
@@ -482,8 +488,8 @@ fn nothing_of_the_run_is_left_in_the_lock() {
         observed_at: None,
         since: None,
     };
-    let finding = ask(
-        |w| lock(w, &ours("u-9")),
+    let finding = evaluate(
+        |w| lock(w, &maint_entry("u-9")),
         |case| {
             case.moment = Moment::Settle;
             case.run =
@@ -494,12 +500,12 @@ fn nothing_of_the_run_is_left_in_the_lock() {
 }
 
 #[test]
-fn what_could_not_be_read_is_unknown() {
-    type Shape = fn(&mut Case);
+fn unreadable_source_is_unknown() {
+    type Configure = fn(&mut Case);
     let failed = |case: &mut Case| {
         case.facts.kured_pods = Observation::Failed { kind: FailureKind::Forbidden, detail: "403".into(), at: now() }
     };
-    let rows: [(&str, Shape, &str); 4] = [
+    let rows: [(&str, Configure, &str); 4] = [
         ("pods failed", failed, "kured-pods could not be read (forbidden): 403"),
         ("pods not asked", |case| case.facts.kured_pods = Observation::NotAsked, "nothing asked for kured-pods"),
         (
@@ -513,15 +519,15 @@ fn what_could_not_be_read_is_unknown() {
             "nothing asked for daemon-sets",
         ),
     ];
-    for (row, shape, message) in rows {
-        let finding = ask(|_| {}, shape);
+    for (row, configure, message) in rows {
+        let finding = evaluate(|_| {}, configure);
         assert_eq!(finding.status, Status::Unknown, "{row}: {finding:?}");
         assert!(finding.message.contains(message), "{row}: {}", finding.message);
     }
 }
 
 #[test]
-fn no_gap_makes_a_kured_that_is_not_gated_fine() {
+fn mutations_do_not_turn_a_block_into_a_pass() {
     let mut world = World::healthy().with_kured();
     // With the URL of another node: each part of it, of its pod and of its DaemonSet is spoilt in turn.
     pod(&mut world)["spec"]["containers"][0]["args"][3] = json!("--prometheus-url=http://maint.maint/kured/worker1");
@@ -537,17 +543,17 @@ fn no_gap_makes_a_kured_that_is_not_gated_fine() {
 }
 
 #[test]
-fn a_healthy_kured_that_loses_a_part_is_never_a_surprise() {
+fn only_harmless_pod_mutations_pass() {
     // Spoilt parts of the target's pod may stop the run or not matter; a changed flag must not turn into its default
     // unseen. Deleting a word is the one way to unset a flag.
-    let whole = World::healthy().with_kured();
+    let healthy = World::healthy().with_kured();
     let document = kured_pod("worker2");
     let mut passing = Vec::new();
-    for (told, spoilt) in mutations(&document) {
-        let mut world = whole.clone();
-        *pod(&mut world) = spoilt;
-        if !world.case().ask(&GATE).stops() {
-            passing.push(told);
+    for (description, mutated) in mutations(&document) {
+        let mut world = healthy.clone();
+        *pod(&mut world) = mutated;
+        if !world.case().evaluate(&GATE).blocks() {
+            passing.push(description);
         }
     }
     let harmless = [
@@ -570,6 +576,7 @@ fn a_healthy_kured_that_loses_a_part_is_never_a_surprise() {
         "spec.containers.0.args.1 deleted",
         "spec.containers.0.args.2 deleted",
     ];
-    let bad: Vec<_> = passing.iter().filter(|told| !harmless.iter().any(|start| told.starts_with(start))).collect();
+    let bad: Vec<_> =
+        passing.iter().filter(|description| !harmless.iter().any(|start| description.starts_with(start))).collect();
     assert!(bad.is_empty(), "{bad:#?}");
 }

@@ -4,20 +4,20 @@
 //! `node-drain-policy` is content with the replicas there (longhorn-manager, `canDeleteInstanceManagerPDB`).
 
 use super::super::support::longhorn_settings::{DrainPolicy, Setting};
-use super::system::{Part, Problem, System};
+use super::system::{Problem, Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
 use crate::facts::longhorn::{Node, Replica, Volume};
 
 /// The type of a ticket that a person or a script made through Longhorn's API or page.
-const BY_HAND: &str = "longhorn-api";
+const MANUAL_TICKET: &str = "longhorn-api";
 
-pub(super) fn judge(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Problem>) {
+pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
     let drains = system.input.moment == Moment::Start && system.input.strategy == Strategy::Drain;
     if drains {
-        problems.extend(attached_by_hand(system, part));
+        problems.extend(manually_attached(system, selection));
     }
     let here = |replica: &&&Replica| system.is_target(&replica.node);
-    let held: Vec<(&Volume, &Replica, &[&Replica])> = part
+    let held: Vec<(&Volume, &Replica, &[&Replica])> = selection
         .volumes
         .iter()
         .map(|volume| (*volume, system.replicas_of(volume)))
@@ -29,7 +29,7 @@ pub(super) fn judge(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Pro
     if held.is_empty() {
         return;
     }
-    let (policy, word) = match system.settings.drain_policy() {
+    let (policy, policy_name) = match system.settings.drain_policy() {
         Ok(policy) => policy,
         Err(why) if drains => {
             let message = format!("whether Longhorn lets {} be drained cannot be told: {why}", system.input.target);
@@ -39,27 +39,29 @@ pub(super) fn judge(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Pro
         Err(_) => return,
     };
     match policy {
-        DrainPolicy::Always => {}
+        DrainPolicy::AlwaysAllow => {}
         DrainPolicy::BlockIfLast | DrainPolicy::AllowIfStopped if drains => {
             let stopped = |volume: &Volume| policy == DrainPolicy::AllowIfStopped && volume.state == "detached";
             let unprotected = held.iter().filter(|(volume, ..)| !stopped(volume));
-            problems.extend(unprotected.filter_map(|(_, replica, all)| refused(system, replica, all, &word)));
+            problems.extend(
+                unprotected.filter_map(|(_, replica, all)| check_protected_peer(system, replica, all, &policy_name)),
+            );
         }
-        DrainPolicy::Evicts => evictions(system, &held, &word, drains, problems),
+        DrainPolicy::Evicts => check_evictions(system, &held, &policy_name, drains, problems),
         _ => {}
     }
 }
 
 /// A volume that a person attached stays where it is (harvester#6264), but where Longhorn is told to let go of it.
-fn attached_by_hand(system: &System<'_>, part: &Part<'_>) -> Vec<Problem> {
+fn manually_attached(system: &System<'_>, selection: &Selection<'_>) -> Vec<Problem> {
     let setting = "detach-manually-attached-volumes-when-cordoned";
-    let says = system.settings.get(setting, "v1");
-    if says == Setting::Is("true".to_owned()) {
+    let configured = system.settings.get(setting, "v1");
+    if configured == Setting::Value("true".to_owned()) {
         return Vec::new();
     }
     let target = system.input.target;
     let here = |one: &&&crate::facts::longhorn::Attachment| {
-        one.tickets.iter().any(|ticket| ticket.kind == BY_HAND && ticket.node == target)
+        one.tickets.iter().any(|ticket| ticket.kind == MANUAL_TICKET && ticket.node == target)
     };
     let problem = |volume: &String| {
         let claim = system.volume(volume).and_then(|volume| volume.claim.as_deref());
@@ -68,13 +70,13 @@ fn attached_by_hand(system: &System<'_>, part: &Part<'_>) -> Vec<Problem> {
             "volume {label} is attached to {target} by hand, which no drain ends: detach it there, or set {setting}"
         );
         let object = format!("VolumeAttachment {}/{volume}", system.input.settings.longhorn.namespace);
-        let evidence = Evidence::new(object, "spec.attachmentTickets", BY_HAND, "csi-attacher, or another node");
+        let evidence = Evidence::new(object, "spec.attachmentTickets", MANUAL_TICKET, "csi-attacher, or another node");
         Problem::new(Status::Block, Reason::LonghornManuallyAttached, message, evidence)
     };
-    part.attachments.iter().filter(here).map(|one| problem(&one.volume)).collect()
+    selection.attachments.iter().filter(here).map(|one| problem(&one.volume)).collect()
 }
 
-fn is_good(replica: &Replica) -> bool {
+fn is_healthy(replica: &Replica) -> bool {
     replica.healthy_at.is_some() && replica.failed_at.is_none()
 }
 
@@ -87,15 +89,20 @@ fn is_counted(system: &System<'_>, replica: &Replica) -> bool {
 }
 
 /// The good copies of a volume that are not on the target.
-fn others<'r>(system: &System<'_>, all: &'r [&'r Replica]) -> impl Iterator<Item = &'r Replica> {
+fn other_replicas<'r>(system: &System<'_>, all: &'r [&'r Replica]) -> impl Iterator<Item = &'r Replica> {
     let target = system.input.target.to_owned();
-    all.iter().copied().filter(move |replica| replica.node != target && is_good(replica))
+    all.iter().copied().filter(move |replica| replica.node != target && is_healthy(replica))
 }
 
 /// A replica whose other copies are good and schedulable (else `longhorn-volumes` speaks) and not counted by Longhorn.
-fn refused(system: &System<'_>, replica: &Replica, all: &[&Replica], word: &str) -> Option<Problem> {
+fn check_protected_peer(
+    system: &System<'_>,
+    replica: &Replica,
+    all: &[&Replica],
+    policy_name: &str,
+) -> Option<Problem> {
     let elsewhere: Vec<&Replica> =
-        others(system, all).filter(|other| system.nodes.is_schedulable(&other.node)).collect();
+        other_replicas(system, all).filter(|other| system.nodes.is_schedulable(&other.node)).collect();
     if elsewhere.is_empty() || elsewhere.iter().any(|other| is_counted(system, other)) || !system.managers.complete {
         return None;
     }
@@ -103,7 +110,7 @@ fn refused(system: &System<'_>, replica: &Replica, all: &[&Replica], word: &str)
     let (name, target) = (&replica.metadata.name, system.input.target);
     let message = format!(
         "Longhorn would hold the drain of {target}: replica {name} has no pdb on another node ({}: no instance manager \
-         that runs and has its budget), and node-drain-policy is {word}",
+         that runs and has its budget), and node-drain-policy is {policy_name}",
         nodes.join(", ")
     );
     let object = format!("Replica {}", replica.metadata.full_name());
@@ -112,49 +119,53 @@ fn refused(system: &System<'_>, replica: &Replica, all: &[&Replica], word: &str)
 }
 
 /// The policies that move replicas away once the node is cordoned, and end the drain only then.
-fn evictions(
+fn check_evictions(
     system: &System<'_>,
     held: &[(&Volume, &Replica, &[&Replica])],
-    word: &str,
+    policy_name: &str,
     drains: bool,
     problems: &mut Vec<Problem>,
 ) {
-    let all_go = word == "block-for-eviction";
-    let moving: Vec<_> =
-        held.iter().filter(|(_, _, all)| all_go || !others(system, all).any(|one| is_counted(system, one))).collect();
+    let evicts_all = policy_name == "block-for-eviction";
+    let moving: Vec<_> = held
+        .iter()
+        .filter(|(_, _, all)| evicts_all || !other_replicas(system, all).any(|one| is_counted(system, one)))
+        .collect();
     let Some((_, first, _)) = moving.first() else { return };
     let target = system.input.target;
     // A copy beyond the number wanted, as an eviction that was called off leaves one, is deleted and needs no place
     // (longhorn-manager, `cleanupExtraHealthyReplicas`).
     let is_spare = |volume: &Volume, all: &[&Replica]| {
-        let counted = others(system, all).filter(|one| is_counted(system, one)).count();
+        let counted = other_replicas(system, all).filter(|one| is_counted(system, one)).count();
         i64::try_from(counted).is_ok_and(|counted| counted >= volume.number_of_replicas.max(1))
     };
-    let stuck = moving.iter().find(|(volume, _, all)| !is_spare(volume, all) && !has_place(system, volume, all));
+    let stuck =
+        moving.iter().find(|(volume, _, all)| !is_spare(volume, all) && !can_place_replica(system, volume, all));
     if let Some((_, replica, _)) = stuck.filter(|_| drains) {
         let name = &replica.metadata.name;
         let message = format!(
             "Longhorn would hold the drain of {target}: replica {name} has no other node to move to, and \
-             node-drain-policy is {word}"
+             node-drain-policy is {policy_name}"
         );
         let object = format!("Replica {}", replica.metadata.full_name());
         let evidence = Evidence::new(object, "nodes that could take it", "none", "at least one");
         problems.push(Problem::new(Status::Block, Reason::LonghornDrainRefused, message, evidence));
     }
     let count = moving.len();
-    let message =
-        format!("the cordon of {target} makes Longhorn move {count} replicas away (node-drain-policy is {word})");
+    let message = format!(
+        "the cordon of {target} makes Longhorn move {count} replicas away (node-drain-policy is {policy_name})"
+    );
     let object = format!("Replica {}", first.metadata.full_name());
     let evidence = Evidence::new(object, "spec.nodeID", target, "stays, with another policy");
     problems.push(Problem::new(Status::Warn, Reason::LonghornCordonMovesReplicas, message, evidence));
 }
 
 /// Whether a node could take another replica of a volume.
-fn has_place(system: &System<'_>, volume: &Volume, all: &[&Replica]) -> bool {
+fn can_place_replica(system: &System<'_>, volume: &Volume, all: &[&Replica]) -> bool {
     let soft = match volume.soft_anti_affinity.as_str() {
         "enabled" => true,
         "disabled" => false,
-        _ => system.settings.get("replica-soft-anti-affinity", "v1") == Setting::Is("true".to_owned()),
+        _ => system.settings.get("replica-soft-anti-affinity", "v1") == Setting::Value("true".to_owned()),
     };
     let free = |name: &str| soft || !all.iter().any(|replica| replica.node == name);
     let takes = |member: &Node| {

@@ -1,31 +1,31 @@
 //! Instance managers: running where they must, and none that keeps its budget for ever.
 
 use super::super::support::longhorn_settings::Setting;
-use super::system::{Part, Problem, System};
+use super::system::{Problem, Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status, Strategy};
 use crate::facts::longhorn::InstanceManager;
 
-pub(super) fn judge(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Problem>) {
-    for manager in &part.managers {
-        problems.extend(of_gone_node(system, manager));
+pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
+    for manager in &selection.managers {
+        problems.extend(on_deleted_node(system, manager));
         problems.extend(not_running(system, manager));
         problems.extend(lists_foreign_engine(system, manager));
     }
-    for name in &part.nodes {
-        problems.extend(none_runs(system, name));
+    for name in &selection.nodes {
+        problems.extend(none_running(system, name));
     }
 }
 
 /// At settle the target's instance manager must run again; before, it goes down with the node.
-fn is_asked(system: &System<'_>, node: &str) -> bool {
-    system.is_asked(node) && (!system.is_target(node) || system.input.moment == Moment::Settle)
+fn is_required_on(system: &System<'_>, node: &str) -> bool {
+    system.is_checked(node) && (!system.is_target(node) || system.input.moment == Moment::Settle)
 }
 
 fn object(manager: &InstanceManager) -> String {
     format!("InstanceManager {}", manager.metadata.full_name())
 }
 
-fn runs(manager: &InstanceManager) -> bool {
+fn is_running(manager: &InstanceManager) -> bool {
     manager.state == "running" && manager.metadata.deletion_timestamp.is_none()
 }
 
@@ -34,7 +34,7 @@ fn engine(manager: &InstanceManager) -> &str {
 }
 
 /// It never ends by itself while it lists instances, and Longhorn counts on what it says (longhorn#10833).
-fn of_gone_node(system: &System<'_>, manager: &InstanceManager) -> Option<Problem> {
+fn on_deleted_node(system: &System<'_>, manager: &InstanceManager) -> Option<Problem> {
     if manager.node.is_empty() || !system.nodes.is_gone(&manager.node) {
         return None;
     }
@@ -47,11 +47,11 @@ fn of_gone_node(system: &System<'_>, manager: &InstanceManager) -> Option<Proble
 /// One that does not run: of no weight where it is an empty leftover beside one that does (an upgrade of Longhorn).
 fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem> {
     let node = &manager.node;
-    if manager.state == "running" || !is_asked(system, node) || system.nodes.is_gone(node) {
+    if manager.state == "running" || !is_required_on(system, node) || system.nodes.is_gone(node) {
         return None;
     }
     let sibling =
-        |other: &&&InstanceManager| runs(other) && engine(other) == engine(manager) && other.kind == manager.kind;
+        |other: &&&InstanceManager| is_running(other) && engine(other) == engine(manager) && other.kind == manager.kind;
     if !manager.has_instances && system.managers_on(node).iter().any(|other| sibling(&other)) {
         return None;
     }
@@ -62,15 +62,16 @@ fn not_running(system: &System<'_>, manager: &InstanceManager) -> Option<Problem
 }
 
 /// Every Ready node has one, but where data engine v1 is off and v2 is kept away from the node.
-fn none_runs(system: &System<'_>, node: &str) -> Option<Problem> {
+fn none_running(system: &System<'_>, node: &str) -> Option<Problem> {
     let here = || system.managers_on(node).iter();
     let ready = system.members.get(node).is_some_and(|member| member.is("Ready"));
-    if !is_asked(system, node) || !ready || !system.managers.complete || here().any(|manager| runs(manager)) {
+    if !is_required_on(system, node) || !ready || !system.managers.complete || here().any(|manager| is_running(manager))
+    {
         return None;
     }
     let empty = system.replicas_on(node).is_empty();
     if here().any(|manager| manager.state != "running")
-        || (empty && system.settings.get("v1-data-engine", "v1") == Setting::Is("false".to_owned()))
+        || (empty && system.settings.get("v1-data-engine", "v1") == Setting::Value("false".to_owned()))
     {
         // The first was told by itself.
         return None;
@@ -83,9 +84,10 @@ fn none_runs(system: &System<'_>, node: &str) -> Option<Problem> {
 /// The budget stays while an engine is listed, and an engine that is not attached here never leaves by a drain.
 fn lists_foreign_engine(system: &System<'_>, manager: &InstanceManager) -> Option<Problem> {
     let input = system.input;
-    let asked = input.moment == Moment::Start && input.strategy == Strategy::Drain && system.is_target(&manager.node);
+    let drains_this_node =
+        input.moment == Moment::Start && input.strategy == Strategy::Drain && system.is_target(&manager.node);
     // A post-check names it while there is time: nothing is broken before that node's next drain.
-    let worth = match asked {
+    let status = match drains_this_node {
         true => Status::Block,
         false if input.target == crate::gates::NO_NODE => Status::Warn,
         false => return None,
@@ -98,7 +100,7 @@ fn lists_foreign_engine(system: &System<'_>, manager: &InstanceManager) -> Optio
         }
         Some(volume) if volume.state == "detached" => Some("whose volume is detached".to_owned()),
         Some(_) => None,
-        None => system.engines_are_all.then(|| "which does not exist".to_owned()),
+        None => system.engines_complete.then(|| "which does not exist".to_owned()),
     };
     let (name, why) = manager.engines.iter().find_map(|name| Some((name, foreign(name)?)))?;
     let message = format!(
@@ -106,5 +108,5 @@ fn lists_foreign_engine(system: &System<'_>, manager: &InstanceManager) -> Optio
         manager.metadata.name, manager.node
     );
     let evidence = Evidence::new(object(manager), "status.instanceEngines", name, "engines of volumes attached here");
-    Some(Problem::new(worth, Reason::LonghornInstanceManagerOrphaned, message, evidence))
+    Some(Problem::new(status, Reason::LonghornInstanceManagerOrphaned, message, evidence))
 }

@@ -1,19 +1,19 @@
 //! Longhorn's nodes and their disks.
 
-use super::system::{Part, Problem, System, not_true};
+use super::system::{Problem, Selection, System, not_true};
 use crate::api::{Evidence, Moment, Reason, Status};
 use crate::facts::longhorn::{Disk, Node};
 
-pub(super) fn judge(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Problem>) {
-    for (name, member) in part.nodes.iter().filter_map(|name| system.members.get_key_value(name)) {
-        if system.is_asked(name) && member.metadata.deletion_timestamp.is_none() {
-            one(system, member, problems);
+pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
+    for (name, member) in selection.nodes.iter().filter_map(|name| system.members.get_key_value(name)) {
+        if system.is_checked(name) && member.metadata.deletion_timestamp.is_none() {
+            check_node(system, member, problems);
         }
     }
-    missing(system, part, problems);
+    check_missing_nodes(system, selection, problems);
 }
 
-fn one(system: &System<'_>, member: &Node, problems: &mut Vec<Problem>) {
+fn check_node(system: &System<'_>, member: &Node, problems: &mut Vec<Problem>) {
     let moment = system.input.moment;
     let ready = not_ready(system, member);
     let is_ready = ready.is_none();
@@ -27,7 +27,7 @@ fn one(system: &System<'_>, member: &Node, problems: &mut Vec<Problem>) {
         problems.extend(not_schedulable(member));
     }
     for disk in &member.disks {
-        problems.extend(judge_disk(system, member, disk));
+        problems.extend(check_disk(system, member, disk));
     }
     problems.extend(evicting(system, member));
 }
@@ -51,14 +51,14 @@ fn not_ready(system: &System<'_>, member: &Node) -> Option<Problem> {
 }
 
 /// What holds data and is no node of Longhorn: nobody there could lift a budget or take a replica back.
-fn missing(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Problem>) {
-    for node in &part.nodes {
+fn check_missing_nodes(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
+    for node in &selection.nodes {
         let manager = system.managers_on(node).first().map(|manager| &manager.metadata.name);
         let replica = system.replicas_on(node).first().map(|replica| &replica.metadata.name);
         let Some(holder) = manager.or(replica) else { continue };
         // What is left of a node that is gone is told by its replicas and instance managers.
-        let told = node.is_empty() || system.has_member(node) || system.nodes.is_gone(node);
-        if told || !system.is_asked(node) {
+        let covered = node.is_empty() || system.has_member(node) || system.nodes.is_gone(node);
+        if covered || !system.is_checked(node) {
             continue;
         }
         let message = format!("Longhorn has {holder} on {node}, and no node of that name");
@@ -78,7 +78,7 @@ fn not_schedulable(member: &Node) -> Option<Problem> {
 
 /// A disk that is not Ready holds no good replica. One without room is a nuisance before the night, and what keeps the
 /// target's replicas from coming back after it.
-fn judge_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem> {
+fn check_disk(system: &System<'_>, member: &Node, disk: &Disk) -> Option<Problem> {
     let (name, moment) = (&member.metadata.name, system.input.moment);
     let target = system.is_target(name);
     let label = format!("disk {} of {name}", disk.name);

@@ -1,11 +1,11 @@
 //! Shared volumes (RWX): their share manager is a pod without a budget, and serves over NFS.
 
-use super::system::{Part, Problem, System};
+use super::system::{Problem, Selection, System};
 use crate::api::{Evidence, Moment, Reason, Status};
 use crate::facts::longhorn::Volume;
 
-pub(super) fn judge(system: &System<'_>, part: &Part<'_>, problems: &mut Vec<Problem>) {
-    for volume in &part.volumes {
+pub(super) fn check(system: &System<'_>, selection: &Selection<'_>, problems: &mut Vec<Problem>) {
+    for volume in &selection.volumes {
         let attached = volume.state == "attached" && volume.metadata.deletion_timestamp.is_none();
         if !attached || volume.migratable {
             continue;

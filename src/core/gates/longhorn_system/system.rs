@@ -32,7 +32,7 @@ impl Problem {
 
 /// What is judged: all of Longhorn, or what concerns one node. Look-ups go to the [`System`] either way.
 #[derive(Default)]
-pub(super) struct Part<'a> {
+pub(super) struct Selection<'a> {
     /// Names of Longhorn's nodes and of those that hold something of it.
     pub nodes: Vec<&'a str>,
     pub managers: Vec<&'a InstanceManager>,
@@ -77,7 +77,7 @@ pub(super) struct System<'a> {
     managers_by_node: Groups<'a, InstanceManager>,
     engines: BTreeMap<&'a str, &'a Engine>,
     /// Whether `engines` and `volumes` are all that there are.
-    pub engines_are_all: bool,
+    pub engines_complete: bool,
     /// Names of Longhorn's nodes that could not be decoded: they are there all the same.
     unreadable: BTreeSet<&'a str>,
     /// Names of the budgets in Longhorn's namespace; none if they could not be read completely.
@@ -85,7 +85,7 @@ pub(super) struct System<'a> {
     ignored: BTreeSet<&'a str>,
 }
 
-fn nothing<T>(list: Option<List<'_, T>>) -> List<'_, T> {
+fn or_empty<T>(list: Option<List<'_, T>>) -> List<'_, T> {
     list.unwrap_or(List { items: Vec::new(), complete: false })
 }
 
@@ -99,7 +99,7 @@ impl<'a> System<'a> {
             input,
             nodes: nodes?,
             members: members.into_iter().map(|member| (member.metadata.name.as_str(), member)).collect(),
-            managers: nothing(None),
+            managers: or_empty(None),
             settings: if verify { LonghornSettings::unread() } else { LonghornSettings::read(draft, input) },
             attachments: Groups::none(),
             volumes: BTreeMap::new(),
@@ -107,7 +107,7 @@ impl<'a> System<'a> {
             replicas_by_node: Groups::none(),
             managers_by_node: Groups::none(),
             engines: BTreeMap::new(),
-            engines_are_all: false,
+            engines_complete: false,
             unreadable: unreadable(&facts.longhorn_nodes),
             budgets: None,
             ignored: ignored(input),
@@ -116,13 +116,13 @@ impl<'a> System<'a> {
             return Some(system);
         }
         let managers = &facts.longhorn_instance_managers;
-        system.managers = nothing(required(draft, SourceId::LonghornInstanceManagers, managers, because));
-        let volumes = nothing(required(draft, SourceId::LonghornVolumes, &facts.longhorn_volumes, because));
-        let engines = nothing(required(draft, SourceId::LonghornEngines, &facts.longhorn_engines, because));
-        system.engines_are_all = volumes.complete && engines.complete;
+        system.managers = or_empty(required(draft, SourceId::LonghornInstanceManagers, managers, because));
+        let volumes = or_empty(required(draft, SourceId::LonghornVolumes, &facts.longhorn_volumes, because));
+        let engines = or_empty(required(draft, SourceId::LonghornEngines, &facts.longhorn_engines, because));
+        system.engines_complete = volumes.complete && engines.complete;
         system.volumes = volumes.items.into_iter().map(|one| (one.metadata.name.as_str(), one)).collect();
         system.engines = engines.items.into_iter().map(|one| (one.metadata.name.as_str(), one)).collect();
-        let replicas = nothing(required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because)).items;
+        let replicas = or_empty(required(draft, SourceId::LonghornReplicas, &facts.longhorn_replicas, because)).items;
         let staying = replicas.into_iter().filter(|replica| replica.metadata.deletion_timestamp.is_none());
         system.replicas = Groups::by(staying, |replica| &replica.volume);
         system.replicas_by_node = Groups::by(system.replicas.0.values().flatten().copied(), |replica| &replica.node);
@@ -138,9 +138,9 @@ impl<'a> System<'a> {
     }
 
     /// All of it.
-    pub fn whole(&self) -> Part<'a> {
+    pub fn select_all(&self) -> Selection<'a> {
         let nodes = self.members.keys().chain(self.managers_by_node.0.keys()).chain(self.replicas_by_node.0.keys());
-        Part {
+        Selection {
             nodes: nodes.copied().collect::<BTreeSet<_>>().into_iter().collect(),
             managers: self.managers.items.clone(),
             volumes: self.volumes.values().copied().collect(),
@@ -189,7 +189,7 @@ impl<'a> System<'a> {
     }
 
     /// Whether the moment asks about this node: at handover the target is away anyway.
-    pub fn is_asked(&self, name: &str) -> bool {
+    pub fn is_checked(&self, name: &str) -> bool {
         match self.input.moment {
             Moment::Verify => name == self.input.target,
             Moment::Handover => name != self.input.target && !self.is_ignored(name),

@@ -17,7 +17,7 @@ use crate::facts::{FailureKind, Listed, Observation};
 const TABLE: Table = Table(&GATE, || World::healthy().with_longhorn());
 
 const DRAINABLE: &str = "all 3 Longhorn nodes are Ready, with what a drain of worker2 needs of them";
-const WHOLE: &str = "all 3 Longhorn nodes are Ready, with their instance managers and disks";
+const ALL_READY: &str = "all 3 Longhorn nodes are Ready, with their instance managers and disks";
 
 fn same(_: &mut World) {}
 fn start(_: &mut Case) {}
@@ -42,11 +42,11 @@ fn member<'w>(world: &'w mut World, name: &str) -> &'w mut Value {
     world.named(SourceId::LonghornNodes, name)
 }
 /// Sets a condition of a node of Longhorn.
-fn says(world: &mut World, node: &str, kind: &str, status: &str, reason: &str) {
+fn set_node_condition(world: &mut World, node: &str, kind: &str, status: &str, reason: &str) {
     set(&mut member(world, node)["status"]["conditions"], kind, status, reason);
 }
 /// Sets a condition of its disk.
-fn disk_says(world: &mut World, node: &str, kind: &str, status: &str, reason: &str) {
+fn set_disk_condition(world: &mut World, node: &str, kind: &str, status: &str, reason: &str) {
     set(&mut member(world, node)["status"]["diskStatus"]["default"]["conditions"], kind, status, reason);
 }
 fn set(conditions: &mut Value, kind: &str, status: &str, reason: &str) {
@@ -89,7 +89,7 @@ fn share(world: &mut World, state: &str) {
 }
 
 #[test]
-fn the_table() {
+fn findings_match_the_table() {
     TABLE.check_exact(&rows::all());
 }
 
@@ -124,7 +124,7 @@ const ALLOWED: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn no_gap_makes_a_blocking_cluster_fine() {
+fn mutations_do_not_turn_a_block_into_a_pass() {
     let rows = rows::all();
     let blocking = rows.iter().filter(|row| row.3 == Status::Block).step_by(if crate::sample::IS_FULL { 1 } else { 5 });
     let unused = assert_allowed(&TABLE.survivors(blocking), ALLOWED);
@@ -132,36 +132,36 @@ fn no_gap_makes_a_blocking_cluster_fine() {
 }
 
 #[test]
-fn what_was_so_at_the_start_holds_nobody_and_what_is_worse_does() {
-    let sick = |moment: Moment, status: &'static str, then: Finding| {
+fn preexisting_problem_warns_unless_worse() {
+    let unhealthy = |moment: Moment, status: &'static str, then: Finding| {
         let mut world = World::healthy().with_longhorn();
-        says(&mut world, "worker2", "Ready", status, "ManagerPodDown");
+        set_node_condition(&mut world, "worker2", "Ready", status, "ManagerPodDown");
         let mut case = world.case();
         case.moment = moment;
         case.run = Some(RunContext { baseline: vec![then], ..RunContext::default() });
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     let mut world = World::healthy().with_longhorn();
-    says(&mut world, "worker2", "Ready", "False", "KubernetesNodeNotReady");
-    let then = world.case().ask(&GATE);
+    set_node_condition(&mut world, "worker2", "Ready", "False", "KubernetesNodeNotReady");
+    let then = world.case().evaluate(&GATE);
     for moment in [Moment::Verify, Moment::Settle] {
-        let as_then = sick(moment, "False", then.clone());
+        let as_then = unhealthy(moment, "False", then.clone());
         assert_eq!(as_then.status, Status::Warn, "{as_then:?}");
         assert!(as_then.message.ends_with("(as at the start)"), "{}", as_then.message);
-        assert_eq!(sick(moment, "Unknown", then.clone()).status, Status::Block, "another word");
+        assert_eq!(unhealthy(moment, "Unknown", then.clone()).status, Status::Block, "another word");
     }
     // A full disk of the target warns at the start and holds nobody afterwards.
     let mut full = World::healthy().with_longhorn();
-    disk_says(&mut full, "worker2", "Schedulable", "False", "DiskPressure");
-    let then = full.case().ask(&GATE);
+    set_disk_condition(&mut full, "worker2", "Schedulable", "False", "DiskPressure");
+    let then = full.case().evaluate(&GATE);
     let mut case = full.case();
     case.moment = Moment::Settle;
     case.run = Some(RunContext { baseline: vec![then], ..RunContext::default() });
-    assert_eq!(case.ask(&GATE).status, Status::Warn);
+    assert_eq!(case.evaluate(&GATE).status, Status::Warn);
 }
 
 #[test]
-fn sources_that_do_not_answer() {
+fn unreadable_sources() {
     fn absent<T>() -> Listed<T> {
         Observation::Absent { at: now() }
     }
@@ -193,17 +193,17 @@ fn sources_that_do_not_answer() {
         ("budgets", |c| c.facts.pod_disruption_budgets = failed(), Status::Unknown, Reason::ObservationFailed),
         ("old", |c| c.now += jiff::SignedDuration::from_secs(31), Status::Unknown, Reason::ObservationStale),
     ];
-    for (name, bend, status, reason) in ROWS {
+    for (name, mutate, status, reason) in ROWS {
         let mut case = World::healthy().with_longhorn().case();
-        bend(&mut case);
-        let finding = case.ask(&GATE);
+        mutate(&mut case);
+        let finding = case.evaluate(&GATE);
         assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {finding:?}");
     }
 }
 
 /// Quadratic look-ups would make this take minutes.
 #[test]
-fn five_thousand_volumes_are_judged() {
+fn scales_to_five_thousand_volumes() {
     let mut world = World::healthy().with_longhorn();
     for number in 0..5_000 {
         let name = format!("pvc-{number}");
@@ -215,5 +215,5 @@ fn five_thousand_volumes_are_judged() {
             .extend(super::super::testing::NODES.map(|node| longhorn_replica(&name, node)));
         world.of(SourceId::LonghornAttachments).push(longhorn_attachment(&name, "csi-attacher", "worker1"));
     }
-    assert_eq!(world.case().ask(&GATE).message, DRAINABLE);
+    assert_eq!(world.case().evaluate(&GATE).message, DRAINABLE);
 }

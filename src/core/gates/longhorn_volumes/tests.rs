@@ -1,14 +1,14 @@
 //! The tables of gate `longhorn-volumes`: each row bends a healthy cluster of three nodes and three volumes in one
 //! place. Rows named `B..` are bugs that people met.
 
+mod corruption;
 mod rows;
 mod sources;
-mod spoil;
 
 use serde_json::{Value, json};
 
 use super::super::testing::{
-    Case, LonghornDocuments, NODES, ago, good, known, longhorn_engine, longhorn_replica, node, sentence,
+    Case, LonghornDocuments, NODES, ago, good, known, longhorn_engine, longhorn_replica, main_message, node,
     volume_attachment,
 };
 use super::GATE;
@@ -33,9 +33,9 @@ impl World {
         }
     }
 
-    fn bent(bend: fn(&mut Self)) -> Self {
+    fn mutated(mutate: fn(&mut Self)) -> Self {
         let mut world = Self::new();
-        bend(&mut world);
+        mutate(&mut world);
         world
     }
 
@@ -120,10 +120,10 @@ impl World {
 pub(super) type Row = (&'static str, fn(&mut World), Status, Reason, &'static str);
 
 /// The answer for a healthy cluster.
-pub(super) const FINE: &str = "all 3 Longhorn volumes are whole (2 attached)";
+pub(super) const PASS_MESSAGE: &str = "all 3 Longhorn volumes are whole (2 attached)";
 
 #[test]
-fn whether_and_when_a_volume_heals() {
+fn remediation_says_whether_and_when_a_volume_recovers() {
     let rows: [(fn(&mut World), &str); 4] = [
         (|world| world.rebuild("pvc-a", "worker3", 42), "needs the end of the rebuild; heals by itself"),
         (|world| world.fail("pvc-a", "worker3", 60), "; may heal by itself, the wait ends at 2026-11-30T01:09:01Z"),
@@ -136,18 +136,18 @@ fn whether_and_when_a_volume_heals() {
             "limit above 0; does not heal by itself",
         ),
     ];
-    for (bend, wanted) in rows {
-        let told = World::bent(bend).case().ask(&GATE).outlook.expect("an outlook").to_string();
-        assert!(told.ends_with(wanted), "{told}");
+    for (mutate, wanted) in rows {
+        let text = World::mutated(mutate).case().evaluate(&GATE).outlook.expect("an outlook").to_string();
+        assert!(text.ends_with(wanted), "{text}");
     }
 }
 
 #[test]
-fn the_table() {
-    for (name, bend, status, reason, message) in rows::all() {
-        let finding = World::bent(bend).case().ask(&GATE);
+fn findings_match_the_table() {
+    for (name, mutate, status, reason, message) in rows::all() {
+        let finding = World::mutated(mutate).case().evaluate(&GATE);
         assert_eq!((finding.status, finding.reason), (status, reason), "{name}: {}", finding.message);
-        assert_eq!(sentence(&finding), message, "{name}");
+        assert_eq!(main_message(&finding), message, "{name}");
     }
 }
 
@@ -159,8 +159,8 @@ fn every_reason_of_the_gate_has_a_row() {
 }
 
 #[test]
-fn since_is_when_it_was_degraded_and_evidence_names_the_volume_in_full() {
-    let finding = World::bent(|w| w.fail("pvc-a", "worker3", 180)).case().ask(&GATE);
+fn since_is_the_degradation_time_and_evidence_has_the_full_name() {
+    let finding = World::mutated(|w| w.fail("pvc-a", "worker3", 180)).case().evaluate(&GATE);
     assert_eq!(finding.since.map(|since| since.to_string()), Some(ago(180)));
     let first = &finding.evidence[0];
     assert_eq!(first.object, "Volume longhorn-system/pvc-a");
@@ -168,22 +168,22 @@ fn since_is_when_it_was_degraded_and_evidence_names_the_volume_in_full() {
 }
 
 #[test]
-fn generated_names_are_cut_where_the_claim_tells_more() {
+fn shortens_generated_names_when_the_claim_is_known() {
     let name = "pvc-4f1c2b6e-8f6d-4f63-9d3e-0a1b2c3d4e5f";
     let mut world = World::new();
     world.docs.attach(name, "worker1", &["worker2"]);
     world.status(name)["kubernetesStatus"]["pvcName"] = json!("jellyfin");
-    let finding = world.case().ask(&GATE);
+    let finding = world.case().evaluate(&GATE);
     let wanted = "volume pvc-4f1c.. (media/jellyfin) is attached to worker1, and its only healthy copy is r-worker2";
     assert!(finding.message.starts_with(wanted), "{}", finding.message);
     assert_eq!(finding.evidence[0].object, format!("Volume longhorn-system/{name}"));
 }
 
 #[test]
-fn what_was_so_at_the_start_only_warns_at_settle_and_what_is_worse_blocks() {
-    let start = World::bent(|w| w.fail("pvc-a", "worker3", 900)).case().ask(&GATE);
-    let settle = |bend: fn(&mut World)| {
-        let mut case = World::bent(bend).case();
+fn preexisting_problem_warns_at_settle_unless_worse() {
+    let start = World::mutated(|w| w.fail("pvc-a", "worker3", 900)).case().evaluate(&GATE);
+    let settle = |mutate: fn(&mut World)| {
+        let mut case = World::mutated(mutate).case();
         case.moment = Moment::Settle;
         case.run = Some(super::super::RunContext {
             maintenance_uid: "u".into(),
@@ -191,7 +191,7 @@ fn what_was_so_at_the_start_only_warns_at_settle_and_what_is_worse_blocks() {
             baseline: vec![start.clone()],
             ..super::super::RunContext::default()
         });
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     let same = settle(|w| w.fail("pvc-a", "worker3", 900));
     assert_eq!((same.status, same.reason), (Status::Warn, Reason::LonghornVolumeDegraded), "{}", same.message);
@@ -203,7 +203,7 @@ fn what_was_so_at_the_start_only_warns_at_settle_and_what_is_worse_blocks() {
 }
 
 #[test]
-fn settings_per_data_engine_are_parsed_and_odd_ones_are_not_guessed() {
+fn parses_per_engine_settings_and_rejects_invalid_ones() {
     use super::super::support::longhorn_settings::{DrainPolicy, LonghornSettings};
     let rows: [(&str, Result<i64, ()>); 7] = [
         ("300", Ok(300)),
@@ -230,7 +230,7 @@ fn settings_per_data_engine_are_parsed_and_odd_ones_are_not_guessed() {
 
 /// Quadratic look-ups would make this take minutes.
 #[test]
-fn five_thousand_volumes_are_judged() {
+fn scales_to_five_thousand_volumes() {
     let mut world = World::new();
     world.docs.volumes.clear();
     world.docs.replicas.clear();
@@ -238,6 +238,6 @@ fn five_thousand_volumes_are_judged() {
     for number in 0..5_000 {
         world.docs.attach(&format!("pvc-{number}"), "worker1", &NODES);
     }
-    let finding = world.case().ask(&GATE);
+    let finding = world.case().evaluate(&GATE);
     assert_eq!(finding.message, "all 5000 Longhorn volumes are whole (5000 attached)");
 }

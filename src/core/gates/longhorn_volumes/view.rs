@@ -7,7 +7,7 @@ use jiff::Timestamp;
 use super::super::GateInput;
 use super::super::support::longhorn_settings::LonghornSettings;
 use super::{List, NodeIndex};
-use crate::api::{Evidence, Heals, Moment, Outlook, Reason, Status};
+use crate::api::{Evidence, Moment, Reason, Remediation, SelfResolving, Status};
 use crate::facts::VolumeAttachment;
 use crate::facts::longhorn::{Engine, Replica, Volume};
 
@@ -25,11 +25,11 @@ pub(super) struct Problem {
     /// What it was seen on; the first is also what the baseline of a run is compared by.
     pub evidence: Vec<Evidence>,
     /// What would end it.
-    pub outlook: Outlook,
+    pub outlook: Remediation,
 }
 
 /// What is known of Longhorn, by volume: 5,000 volumes must not look at 15,000 replicas each.
-pub(super) struct Cluster<'a> {
+pub(super) struct LonghornIndex<'a> {
     /// What the gate is given.
     pub input: &'a GateInput<'a>,
     /// The nodes; none if they could not be read.
@@ -60,7 +60,7 @@ impl<'a, T> Index<'a, T> {
     }
 }
 
-impl<'a> Cluster<'a> {
+impl<'a> LonghornIndex<'a> {
     pub fn new(
         input: &'a GateInput<'a>,
         nodes: Option<NodeIndex<'a>>,
@@ -83,32 +83,32 @@ impl<'a> Cluster<'a> {
 
 /// A copy of a volume's data, that is a replica that is not being deleted.
 #[derive(Debug, Clone, Copy)]
-pub(super) struct Copy<'a> {
+pub(super) struct ReplicaState<'a> {
     /// The replica.
-    pub replica: &'a Replica,
+    pub object: &'a Replica,
     /// It has all data and can be read from.
     pub healthy: bool,
     /// It is on the node to be maintained.
     pub on_target: bool,
 }
 
-impl Copy<'_> {
+impl ReplicaState<'_> {
     /// It never held data: made, perhaps placed, not used so far.
     pub const fn is_unused(&self) -> bool {
-        self.replica.healthy_at.is_none() && self.replica.failed_at.is_none()
+        self.object.healthy_at.is_none() && self.object.failed_at.is_none()
     }
 }
 
 /// One volume, seen with its replicas and engine.
-pub(super) struct View<'a, 'c> {
+pub(super) struct VolumeState<'a, 'c> {
     /// All that is known.
-    pub cluster: &'c Cluster<'a>,
+    pub cluster: &'c LonghornIndex<'a>,
     /// The volume.
     pub volume: &'a Volume,
 }
 
-impl<'a, 'c> View<'a, 'c> {
-    pub const fn new(cluster: &'c Cluster<'a>, volume: &'a Volume) -> Self {
+impl<'a, 'c> VolumeState<'a, 'c> {
+    pub const fn new(cluster: &'c LonghornIndex<'a>, volume: &'a Volume) -> Self {
         Self { cluster, volume }
     }
 
@@ -136,7 +136,7 @@ impl<'a, 'c> View<'a, 'c> {
     /// The copies; none unless replicas and nodes are known completely, since what follows from a missing copy
     /// must not follow from one that could not be read. Where the engine of an attached volume is not known, its
     /// modes are taken for the best, so that a block is sound all the same.
-    pub fn copies(&self) -> Option<Vec<Copy<'a>>> {
+    pub fn replica_states(&self) -> Option<Vec<ReplicaState<'a>>> {
         let nodes = self.cluster.nodes.as_ref()?;
         let index = self.cluster.replicas.as_ref().filter(|index| index.complete)?;
         let modes = self.engine().filter(|_| self.volume.state == "attached").map(|engine| &engine.replica_modes);
@@ -145,13 +145,13 @@ impl<'a, 'c> View<'a, 'c> {
         if live().any(|replica| nodes.is_unreadable(&replica.node)) {
             return None;
         }
-        let copies = live().map(|replica| {
+        let states = live().map(|replica| {
             let mode = modes.is_none_or(|modes| modes.get(&replica.metadata.name).is_some_and(|mode| mode == "RW"));
-            let whole = replica.healthy_at.is_some() && replica.failed_at.is_none();
-            let healthy = whole && mode && nodes.is_ready(&replica.node);
-            Copy { replica, healthy, on_target: replica.node == self.target() }
+            let has_data = replica.healthy_at.is_some() && replica.failed_at.is_none();
+            let healthy = has_data && mode && nodes.is_ready(&replica.node);
+            ReplicaState { object: replica, healthy, on_target: replica.node == self.target() }
         });
-        Some(copies.collect())
+        Some(states.collect())
     }
 
     /// When its attachment was made or asked to go, for how long a transition has lasted.
@@ -164,7 +164,7 @@ impl<'a, 'c> View<'a, 'c> {
         let name = &self.volume.metadata.name;
         match &self.volume.claim {
             None => name.clone(),
-            Some(claim) if name.len() == GENERATED_NAME && name.starts_with("pvc-") && name.is_ascii() => {
+            Some(claim) if name.len() == GENERATED_NAME_LEN && name.starts_with("pvc-") && name.is_ascii() => {
                 format!("{}.. ({claim})", &name[..8])
             }
             Some(claim) => format!("{name} ({claim})"),
@@ -172,14 +172,14 @@ impl<'a, 'c> View<'a, 'c> {
     }
 
     /// `r-9b2d11aa`: a replica's name without its volume's.
-    pub fn short<'n>(&self, replica: &'n str) -> &'n str {
+    pub fn short_name<'n>(&self, replica: &'n str) -> &'n str {
         let rest = replica.strip_prefix(self.volume.metadata.name.as_str());
         rest.and_then(|rest| rest.strip_prefix('-')).unwrap_or(replica)
     }
 
     /// Evidence on the volume.
-    pub fn evidence(&self, field: impl Into<String>, value: impl Into<String>, wanted: &str) -> Evidence {
-        Evidence::new(format!("Volume {}", self.volume.metadata.full_name()), field, value, wanted)
+    pub fn evidence(&self, field: impl Into<String>, value: impl Into<String>, expected: &str) -> Evidence {
+        Evidence::new(format!("Volume {}", self.volume.metadata.full_name()), field, value, expected)
     }
 
     /// A block with one piece of evidence.
@@ -190,24 +190,27 @@ impl<'a, 'c> View<'a, 'c> {
     /// Anything; `what` goes on after the volume's name.
     pub fn problem(&self, status: Status, reason: Reason, what: &str, evidence: Vec<Evidence>) -> Problem {
         let message = format!("volume {} {what}", self.label());
-        let mut outlook = Outlook::of(reason);
+        let mut outlook = Remediation::of(reason);
         let last = matches!(reason, Reason::LonghornLastReplicaOnTarget | Reason::LonghornDetachedReplicaOnTarget);
         if last && self.volume.number_of_replicas == 1 {
             // Longhorn builds no copy that nobody asked for.
-            outlook.heals = Heals::No;
+            outlook.heals = SelfResolving::No;
         }
         Problem { status, reason, message, since: None, evidence, outlook }
     }
 }
 
 /// Length of `pvc-` and a UUID.
-const GENERATED_NAME: usize = 40;
+const GENERATED_NAME_LEN: usize = 40;
 
 /// `r-1 on node1, r-2 on node2`
-pub(super) fn places<'a>(view: &View<'_, '_>, copies: impl Iterator<Item = &'a Copy<'a>>) -> String {
-    let one = |copy: &Copy<'_>| {
-        let node = if copy.replica.node.is_empty() { "no node" } else { &copy.replica.node };
-        format!("{} on {node}", view.short(&copy.replica.metadata.name))
+pub(super) fn format_locations<'a>(
+    view: &VolumeState<'_, '_>,
+    states: impl Iterator<Item = &'a ReplicaState<'a>>,
+) -> String {
+    let one = |state: &ReplicaState<'_>| {
+        let node = if state.object.node.is_empty() { "no node" } else { &state.object.node };
+        format!("{} on {node}", view.short_name(&state.object.metadata.name))
     };
-    copies.map(one).collect::<Vec<_>>().join(", ")
+    states.map(one).collect::<Vec<_>>().join(", ")
 }

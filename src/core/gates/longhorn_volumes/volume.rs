@@ -1,14 +1,14 @@
 //! The verdict on one volume: its state, what is at work on it, and then by whether it is attached.
 
 use super::super::support::storage::NodeIndex;
-use super::view::{Copy, Problem, View, places};
+use super::view::{Problem, ReplicaState, VolumeState, format_locations};
 use super::{attached, detached};
 use crate::api::{Moment, Reason, Status};
 use crate::facts::TriState;
 use crate::facts::longhorn::Volume;
 
 /// Adds what is wrong with a volume.
-pub(super) fn judge(view: &View<'_, '_>, problems: &mut Vec<Problem>) {
+pub(super) fn evaluate(view: &VolumeState<'_, '_>, problems: &mut Vec<Problem>) {
     let volume = view.volume;
     if volume.data_layout == Volume::SHARDED {
         let evidence = view.evidence("spec.dataLayout.type", &volume.data_layout, "replicated");
@@ -17,28 +17,28 @@ pub(super) fn judge(view: &View<'_, '_>, problems: &mut Vec<Problem>) {
         return;
     }
     if !["healthy", "degraded", "faulted", "unknown"].contains(&volume.robustness.as_str()) {
-        problems.push(strange_word(view, "status.robustness", &volume.robustness));
+        problems.push(unrecognized_value(view, "status.robustness", &volume.robustness));
     }
-    problems.extend(at_work(view));
+    problems.extend(operations_in_progress(view));
     match volume.state.as_str() {
-        "attached" => attached::judge(view, problems),
-        "detached" => detached::judge(view, problems),
+        "attached" => attached::check(view, problems),
+        "detached" => detached::check(view, problems),
         "attaching" | "detaching" | "creating" | "deleting" => problems.push(in_transition(view)),
-        other => problems.push(strange_word(view, "status.state", other)),
+        other => problems.push(unrecognized_value(view, "status.state", other)),
     }
     if view.moment() == Moment::Start {
         problems.extend(data_engine_v2(view));
     }
 }
 
-fn strange_word(view: &View<'_, '_>, field: &str, word: &str) -> Problem {
-    let evidence = view.evidence(field, word, "a known word");
-    let what = format!("has {field} `{word}`, which this version does not know");
+fn unrecognized_value(view: &VolumeState<'_, '_>, field: &str, value: &str) -> Problem {
+    let evidence = view.evidence(field, value, "a known word");
+    let what = format!("has {field} `{value}`, which this version does not know");
     view.problem(Status::Unknown, Reason::ObservationMalformed, &what, vec![evidence])
 }
 
 /// States that end by themselves, or stick. How long it has lasted is told by the attachment that asked for it.
-fn in_transition(view: &View<'_, '_>) -> Problem {
+fn in_transition(view: &VolumeState<'_, '_>) -> Problem {
     let state = view.volume.state.as_str();
     let since = match state {
         "attaching" => view.attachment().filter(|one| one.attached != Some(true)).and_then(|one| one.created),
@@ -59,7 +59,7 @@ fn in_transition(view: &View<'_, '_>) -> Problem {
 }
 
 /// Work that the volume itself tells of, attached or not.
-fn at_work(view: &View<'_, '_>) -> Vec<Problem> {
+fn operations_in_progress(view: &VolumeState<'_, '_>) -> Vec<Problem> {
     let volume = view.volume;
     let mut found = Vec::new();
     if !volume.migration_node.is_empty() {
@@ -92,11 +92,11 @@ fn at_work(view: &View<'_, '_>) -> Vec<Problem> {
 }
 
 /// Data engine v2 does not restart its engine in place, and its reboot bugs reach into 1.12 (longhorn#10970).
-fn data_engine_v2(view: &View<'_, '_>) -> Option<Problem> {
+fn data_engine_v2(view: &VolumeState<'_, '_>) -> Option<Problem> {
     let volume = view.volume;
     let target = view.target();
-    let there = volume.current_node == target || view.copies()?.iter().any(|copy| copy.on_target);
-    (volume.data_engine == "v2" && there).then(|| {
+    let uses_target = volume.current_node == target || view.replica_states()?.iter().any(|state| state.on_target);
+    (volume.data_engine == "v2" && uses_target).then(|| {
         let what = format!("uses data engine v2 and is on {target}: rebuilds after reboots have failed there");
         let evidence = view.evidence("spec.dataEngine", "v2", "v1, or not on the target");
         view.problem(Status::Warn, Reason::LonghornDataEngineV2OnTarget, &what, vec![evidence])
@@ -104,20 +104,23 @@ fn data_engine_v2(view: &View<'_, '_>) -> Option<Problem> {
 }
 
 /// A copy on a node that Kubernetes does not know: it never comes back, and holds drains up (longhorn#10833).
-pub(super) fn on_gone_nodes(
-    view: &View<'_, '_>,
+pub(super) fn on_deleted_nodes(
+    view: &VolumeState<'_, '_>,
     nodes: &NodeIndex<'_>,
-    copies: &[Copy<'_>],
+    states: &[ReplicaState<'_>],
     reason: Reason,
 ) -> Option<Problem> {
-    let gone: Vec<&Copy<'_>> =
-        copies.iter().filter(|copy| !copy.replica.node.is_empty() && nodes.is_gone(&copy.replica.node)).collect();
+    let gone: Vec<&ReplicaState<'_>> =
+        states.iter().filter(|state| !state.object.node.is_empty() && nodes.is_gone(&state.object.node)).collect();
     let first = gone.first()?;
-    let what = format!("has a replica on a node that Kubernetes does not know: {}", places(view, gone.iter().copied()));
-    let name = format!("Replica {}", first.replica.metadata.full_name());
+    let what = format!(
+        "has a replica on a node that Kubernetes does not know: {}",
+        format_locations(view, gone.iter().copied())
+    );
+    let name = format!("Replica {}", first.object.metadata.full_name());
     let evidence = vec![
         view.evidence("replicas on gone nodes", gone.len().to_string(), "0"),
-        crate::api::Evidence::new(name, "spec.nodeID", &first.replica.node, "a Node that exists"),
+        crate::api::Evidence::new(name, "spec.nodeID", &first.object.node, "a Node that exists"),
     ];
     Some(view.problem(Status::Block, reason, &what, evidence))
 }

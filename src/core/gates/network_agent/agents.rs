@@ -18,10 +18,10 @@ const READY_SECONDS: i64 = 30;
 const TAINTS: [&str; 2] = ["node.cilium.io/agent-not-ready", "node.kubernetes.io/network-unavailable"];
 
 /// The nodes that the moment asks about, and the pods on all of them.
-pub(super) struct Judge<'a> {
+pub(super) struct AgentChecker<'a> {
     input: &'a GateInput<'a>,
     /// By name. Of the target also where it is not Ready.
-    judged: BTreeMap<&'a str, &'a Node>,
+    checked: BTreeMap<&'a str, &'a Node>,
     pods: &'a [&'a Pod],
     target: Option<&'a Node>,
 }
@@ -36,40 +36,45 @@ pub(super) struct Problem<'a> {
     evidence: Evidence,
 }
 
-impl<'a> Judge<'a> {
+impl<'a> AgentChecker<'a> {
     pub(super) fn new(input: &'a GateInput<'a>, all: &'a [&'a Node], pods: &'a [&'a Pod]) -> Self {
         let target = all.iter().copied().find(|node| node.metadata.name == input.target);
         let with_others = match input.moment {
             Moment::Verify => target.is_none_or(Node::is_control_plane),
             _ => true,
         };
-        let mut judged = Vec::new();
+        let mut checked = Vec::new();
         if with_others {
-            judged.extend(nodes::others(input, all).into_iter().filter(|node| !nodes::is_away(node)));
+            checked.extend(nodes::others(input, all).into_iter().filter(|node| !nodes::is_down(node)));
         }
         if input.moment != Moment::Handover {
-            judged.extend(target);
+            checked.extend(target);
         }
-        let judged = judged.into_iter().map(|node| (node.metadata.name.as_str(), node)).collect();
-        Self { input, judged, pods, target }
+        let checked = checked.into_iter().map(|node| (node.metadata.name.as_str(), node)).collect();
+        Self { input, checked, pods, target }
     }
 
     /// Asks one DaemonSet of agents; what is wrong on single nodes is returned.
-    pub(super) fn agent(&self, draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) -> Vec<Problem<'a>> {
+    pub(super) fn check_daemon_set(
+        &self,
+        draft: &mut Draft<'_>,
+        plugin: Plugin,
+        daemon_set: &DaemonSet,
+    ) -> Vec<Problem<'a>> {
         if self.input.moment != Moment::Verify {
-            rollout(draft, plugin, daemon_set);
+            check_rollout(draft, plugin, daemon_set);
         }
         if self.input.moment == Moment::Start {
-            self.pinned(draft, plugin, daemon_set);
+            self.warn_if_pinned(draft, plugin, daemon_set);
         }
-        let here = |pod: &&&Pod| {
+        let is_agent_pod = |pod: &&&Pod| {
             let owner = pod.controller.as_ref();
             pod.metadata.namespace == daemon_set.metadata.namespace
                 && owner.is_some_and(|owner| owner.kind == "DaemonSet" && owner.name == daemon_set.metadata.name)
                 && !pod.is_finished()
         };
         let mut by_node: BTreeMap<&str, Vec<&Pod>> = BTreeMap::new();
-        for pod in self.pods.iter().filter(here) {
+        for pod in self.pods.iter().filter(is_agent_pod) {
             if let Some(node) = pod.node_name.as_deref() {
                 by_node.entry(node).or_default().push(pod);
             }
@@ -77,9 +82,9 @@ impl<'a> Judge<'a> {
         // Where there is an agent for every node that wants one, a node without one wants none.
         let lacking = usize::try_from(daemon_set.desired).unwrap_or(usize::MAX) > by_node.len();
         let mut problems = Vec::new();
-        for name in self.judged.keys().copied() {
+        for name in self.checked.keys().copied() {
             match by_node.get(name) {
-                Some(pods) => problems.extend(self.on_node(name, plugin, pods)),
+                Some(pods) => problems.extend(self.check_node(name, plugin, pods)),
                 None if lacking => problems.push(missing(name, plugin, daemon_set)),
                 None => {}
             }
@@ -88,7 +93,7 @@ impl<'a> Judge<'a> {
     }
 
     /// The agents of one node: one that is Ready, and at verify has been so for a while on the target.
-    fn on_node(&self, node: &'a str, plugin: Plugin, pods: &[&Pod]) -> Option<Problem<'a>> {
+    fn check_node(&self, node: &'a str, plugin: Plugin, pods: &[&Pod]) -> Option<Problem<'a>> {
         let ready = |pod: &&Pod| pod.conditions.iter().find(|one| one.kind == "Ready").cloned();
         let block = |reason, message, since, evidence| {
             Some(Problem { node, status: Status::Block, reason, message, since, evidence })
@@ -97,7 +102,7 @@ impl<'a> Judge<'a> {
             let pod = pods.first()?;
             let (object, condition) = (format!("Pod {}", pod.metadata.full_name()), ready(pod));
             let value = match &condition {
-                _ if pod.is_ending() => "being deleted",
+                _ if pod.is_terminating() => "being deleted",
                 Some(condition) => condition.status.as_str(),
                 None => "missing",
             };
@@ -131,7 +136,7 @@ impl<'a> Judge<'a> {
     }
 
     /// Agents that reach the API at the target's own address cannot start anywhere while it is away.
-    fn pinned(&self, draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
+    fn warn_if_pinned(&self, draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
         let Some(target) = self.target else { return };
         let hosts =
             daemon_set.containers.iter().flat_map(|container| &container.env).filter(|(key, _)| key == API_HOST);
@@ -151,7 +156,7 @@ impl<'a> Judge<'a> {
     /// Taints that wait for the network.
     pub(super) fn taints(&self) -> Vec<Problem<'a>> {
         let mut problems = Vec::new();
-        for (&name, &node) in &self.judged {
+        for (&name, &node) in &self.checked {
             for taint in node.taints.iter().filter(|taint| TAINTS.contains(&taint.key.as_str())) {
                 let message = format!("node {name} has taint {}: its network is not ready", taint.key);
                 let evidence = Evidence::new(format!("Node {name}"), "spec.taints", &taint.key, "gone");
@@ -167,17 +172,18 @@ impl<'a> Judge<'a> {
         let of_agents: BTreeMap<&str, &[String]> =
             of_agents.iter().map(|one| (one.metadata.name.as_str(), one.pod_cidrs.as_slice())).collect();
         let mut problems = Vec::new();
-        for (&name, &node) in &self.judged {
-            let mut given = node.pod_cidrs.clone();
+        for (&name, &node) in &self.checked {
+            let mut assigned = node.pod_cidrs.clone();
             let mut used = of_agents.get(name).map_or_else(Vec::new, |used| used.to_vec());
-            given.sort_unstable();
+            assigned.sort_unstable();
             used.sort_unstable();
-            if !given.is_empty() && given == used {
+            if !assigned.is_empty() && assigned == used {
                 continue;
             }
-            let (given, used) = (told(&given), told(&used));
-            let message = format!("the agent of node {name} gives addresses of {used}, and the node was given {given}");
-            let evidence = Evidence::new(format!("CiliumNode {name}"), "spec.ipam.podCIDRs", used, given);
+            let (assigned, used) = (format_cidrs(&assigned), format_cidrs(&used));
+            let message =
+                format!("the agent of node {name} gives addresses of {used}, and the node was given {assigned}");
+            let evidence = Evidence::new(format!("CiliumNode {name}"), "spec.ipam.podCIDRs", used, assigned);
             let (status, reason) = (Status::Block, Reason::NetworkPodCIDRMismatch);
             problems.push(Problem { node: name, status, reason, message, since: None, evidence });
         }
@@ -185,15 +191,15 @@ impl<'a> Judge<'a> {
     }
 
     /// Adds all that is wrong on nodes: how many workers fail, in whatever way, decides what it is worth.
-    pub(super) fn add(&self, draft: &mut Draft<'_>, problems: Vec<Problem<'_>>) {
+    pub(super) fn report(&self, draft: &mut Draft<'_>, problems: Vec<Problem<'_>>) {
         let strict =
-            |name: &str| name == self.input.target || self.judged.get(name).is_none_or(|node| node.is_control_plane());
+            |name: &str| name == self.input.target || self.checked.get(name).is_none_or(|node| node.is_control_plane());
         let workers: BTreeSet<&str> = problems.iter().map(|one| one.node).filter(|name| !strict(name)).collect();
         let limit = self.input.settings.limits.max_unavailable;
-        let few = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;
+        let tolerated = u32::try_from(workers.len()).unwrap_or(u32::MAX) < limit;
         let after = matches!(self.input.moment, Moment::Verify | Moment::Settle);
         for Problem { node, mut status, reason, mut message, since, evidence } in problems {
-            if few && !strict(node) {
+            if tolerated && !strict(node) {
                 status = Status::Warn;
                 message = format!("{message}; fewer than {limit} workers may fail (max_unavailable)");
             } else if after && was_failing(self.input, GateId::NetworkAgent, &evidence) {
@@ -213,21 +219,21 @@ fn missing<'a>(node: &'a str, plugin: Plugin, daemon_set: &DaemonSet) -> Problem
     Problem { node, status: Status::Block, reason, message, since: None, evidence }
 }
 
-fn rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
+fn check_rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
     let generation = daemon_set.metadata.generation;
-    let unseen = generation != Some(daemon_set.observed_generation);
+    let unobserved = generation != Some(daemon_set.observed_generation);
     // With OnDelete pods of an older template stay until somebody deletes them: that is no rollout.
     let behind = !daemon_set.on_delete && daemon_set.updated < daemon_set.desired;
-    if !unseen && !behind {
+    if !unobserved && !behind {
         return;
     }
     let object = format!("DaemonSet {}", daemon_set.metadata.full_name());
     let (name, updated, desired) = (plugin.name, daemon_set.updated, daemon_set.desired);
-    let (message, evidence) = if unseen {
-        let seen = daemon_set.observed_generation;
-        let wanted = generation.map_or_else(|| "a generation".to_owned(), |wanted| wanted.to_string());
+    let (message, evidence) = if unobserved {
+        let observed = daemon_set.observed_generation;
+        let expected = generation.map_or_else(|| "a generation".to_owned(), |expected| expected.to_string());
         let message = format!("a change of the {name} agents is about to be rolled out ({object})");
-        (message, Evidence::new(object, "status.observedGeneration", seen.to_string(), wanted))
+        (message, Evidence::new(object, "status.observedGeneration", observed.to_string(), expected))
     } else {
         let message = format!("{updated} of {desired} {name} agents are of the present template ({object})");
         let field = "status.updatedNumberScheduled";
@@ -239,6 +245,6 @@ fn rollout(draft: &mut Draft<'_>, plugin: Plugin, daemon_set: &DaemonSet) {
 /// Where an agent that does without the Service looks for the API (`k8sServiceHost` of Cilium's chart).
 const API_HOST: &str = "KUBERNETES_SERVICE_HOST";
 
-fn told(cidrs: &[String]) -> String {
+fn format_cidrs(cidrs: &[String]) -> String {
     if cidrs.is_empty() { "none".to_owned() } else { cidrs.join(", ") }
 }

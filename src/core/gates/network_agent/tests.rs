@@ -106,7 +106,7 @@ fn ready_for(world: &mut World, node: &str, seconds: i64) {
 }
 
 fn start(_: &mut Case) {}
-fn same(_: &mut World) {}
+fn unchanged(_: &mut World) {}
 fn at(case: &mut Case, moment: Moment) {
     case.moment = moment;
     let returned_at = Some(now() - SignedDuration::from_secs(90));
@@ -121,10 +121,10 @@ fn verify(case: &mut Case) {
 fn settle(case: &mut Case) {
     at(case, Moment::Settle);
 }
-fn agree(case: &mut Case) {
+fn require_matching_cidrs(case: &mut Case) {
     case.settings.network_agent.pod_cidrs_must_agree = true;
 }
-fn two_may_fail(case: &mut Case) {
+fn max_unavailable_two(case: &mut Case) {
     case.settings.limits.max_unavailable = 2;
 }
 
@@ -136,14 +136,22 @@ const BLOCK: Status = Status::Block;
 const PASSED: Reason = Reason::Passed;
 
 const HEALTHY: &[Row] = &[
-    ("Cilium", cilium, same, start, PASS, PASSED, "the agents of Cilium are Ready on every node"),
-    ("Cilium at handover", cilium, same, handover, PASS, PASSED, "the agents of Cilium are Ready on every other node"),
-    ("Cilium at verify", cilium, same, verify, PASS, PASSED, "the agent of Cilium on worker2 is Ready"),
-    ("Cilium at settle", cilium, same, settle, PASS, PASSED, "on every node"),
+    ("Cilium", cilium, unchanged, start, PASS, PASSED, "the agents of Cilium are Ready on every node"),
+    (
+        "Cilium at handover",
+        cilium,
+        unchanged,
+        handover,
+        PASS,
+        PASSED,
+        "the agents of Cilium are Ready on every other node",
+    ),
+    ("Cilium at verify", cilium, unchanged, verify, PASS, PASSED, "the agent of Cilium on worker2 is Ready"),
+    ("Cilium at settle", cilium, unchanged, settle, PASS, PASSED, "on every node"),
     (
         "k3s' own flannel",
         World::healthy,
-        same,
+        unchanged,
         start,
         Status::NotApplicable,
         Reason::NotInstalled,
@@ -253,7 +261,7 @@ const HEALTHY: &[Row] = &[
         PASSED,
         "on every node",
     ),
-    ("IPAM mode kubernetes", cilium, same, agree, PASS, PASSED, "on every node"),
+    ("IPAM mode kubernetes", cilium, unchanged, require_matching_cidrs, PASS, PASSED, "on every node"),
     (
         "dual stack, in another order",
         cilium,
@@ -262,7 +270,7 @@ const HEALTHY: &[Row] = &[
             w.named(SourceId::CiliumNodes, "worker1")["spec"]["ipam"]["podCIDRs"] =
                 json!(["fd00::/120", "10.42.0.0/24"]);
         },
-        agree,
+        require_matching_cidrs,
         PASS,
         PASSED,
         "on every node",
@@ -283,7 +291,7 @@ const HEALTHY: &[Row] = &[
         "one of two workers may fail",
         with_workers,
         |w| not_ready(w, "worker3"),
-        two_may_fail,
+        max_unavailable_two,
         WARN,
         Reason::NetworkAgentNotReady,
         "fewer than 2 workers may fail (max_unavailable)",
@@ -308,7 +316,7 @@ const HEALTHY: &[Row] = &[
     ),
 ];
 
-const SICK: &[Row] = &[
+const UNHEALTHY: &[Row] = &[
     (
         "B47: the agents are being rolled out",
         cilium,
@@ -374,7 +382,7 @@ const SICK: &[Row] = &[
             set(w)["status"]["desiredNumberScheduled"] = json!(4);
             set(w)["status"]["updatedNumberScheduled"] = json!(4);
         },
-        two_may_fail,
+        max_unavailable_two,
         BLOCK,
         Reason::NetworkAgentNotReady,
         "of node worker3 is not Ready",
@@ -392,7 +400,7 @@ const SICK: &[Row] = &[
             set(w)["status"]["desiredNumberScheduled"] = json!(4);
             set(w)["status"]["updatedNumberScheduled"] = json!(4);
         },
-        two_may_fail,
+        max_unavailable_two,
         BLOCK,
         Reason::NetworkAgentNotReady,
         "of node worker3 is not Ready",
@@ -418,7 +426,7 @@ const SICK: &[Row] = &[
     (
         "B62: Ready since before the boot counts from the return",
         cilium,
-        same,
+        unchanged,
         |case| {
             verify(case);
             case.run.as_mut().expect("a run").returned_at = Some(now() - SignedDuration::from_secs(4));
@@ -467,7 +475,7 @@ const SICK: &[Row] = &[
         "the agent gives addresses that the node was not given",
         cilium,
         |w| w.named(SourceId::CiliumNodes, "worker3")["spec"]["ipam"]["podCIDRs"] = json!(["10.0.7.0/24"]),
-        agree,
+        require_matching_cidrs,
         BLOCK,
         Reason::NetworkPodCIDRMismatch,
         "the agent of node worker3 gives addresses of 10.0.7.0/24, and the node was given 10.42.2.0/24",
@@ -480,7 +488,7 @@ const SICK: &[Row] = &[
             let spec = w.named(SourceId::Nodes, "worker3")["spec"].as_object_mut().expect("an object");
             spec.clear();
         },
-        agree,
+        require_matching_cidrs,
         BLOCK,
         Reason::NetworkPodCIDRMismatch,
         "gives addresses of none, and the node was given none",
@@ -507,7 +515,7 @@ const UNKNOWN: &[Row] = &[
     (
         "verify: the return is not known",
         cilium,
-        same,
+        unchanged,
         |case| {
             verify(case);
             case.run.as_mut().expect("a run").returned_at = None;
@@ -520,7 +528,7 @@ const UNKNOWN: &[Row] = &[
         "CIDRs must agree and Cilium's kind is not there",
         cilium,
         |w| drop(w.0.remove(&SourceId::CiliumNodes)),
-        agree,
+        require_matching_cidrs,
         Status::Unknown,
         Reason::ObservationFailed,
         "cilium-nodes",
@@ -528,8 +536,8 @@ const UNKNOWN: &[Row] = &[
 ];
 
 #[test]
-fn agents_are_judged_by_what_the_moment_needs() {
-    TABLE.check(HEALTHY.iter().chain(SICK).chain(UNKNOWN));
+fn evaluates_agents_at_each_moment() {
+    TABLE.check(HEALTHY.iter().chain(UNHEALTHY).chain(UNKNOWN));
 }
 
 /// What may go without a stop: the end of what was done, and why that is right.
@@ -546,61 +554,61 @@ const ALLOWED: &[(&str, &str)] = &[
 
 /// Paths whose loss makes the node NotReady, which is gate `nodes-ready`'s, or the DaemonSet one of no plug-in, which is
 /// none of this gate's.
-fn is_another_gates(left: &str) -> bool {
-    let node = left.starts_with("nodes ") && left.contains(": status.conditions");
-    let daemon_set = left.starts_with("daemon-sets ") && left.contains(": spec.selector");
+fn is_out_of_scope(survivor: &str) -> bool {
+    let node = survivor.starts_with("nodes ") && survivor.contains(": status.conditions");
+    let daemon_set = survivor.starts_with("daemon-sets ") && survivor.contains(": spec.selector");
     node || daemon_set
 }
 
 #[test]
-fn no_gap_makes_a_missing_agent_fine() {
-    let mut survivors = TABLE.survivors(SICK);
-    survivors.retain(|(_, mutation)| !is_another_gates(mutation));
+fn corrupt_fields_never_unblock() {
+    let mut survivors = TABLE.survivors(UNHEALTHY);
+    survivors.retain(|(_, mutation)| !is_out_of_scope(mutation));
     assert_exactly_allowed(&survivors, ALLOWED);
 }
 
 #[test]
-fn what_was_so_at_the_start_holds_nobody() {
+fn preexisting_failure_only_warns() {
     for moment in [Moment::Verify, Moment::Settle] {
-        let sick = || {
+        let unhealthy = || {
             let mut world = cilium();
             not_ready(&mut world, "worker3");
             world
         };
-        let then = sick().case().ask(&GATE);
-        assert_eq!(then.status, Status::Block);
-        let mut case = sick().case();
+        let baseline = unhealthy().case().evaluate(&GATE);
+        assert_eq!(baseline.status, Status::Block);
+        let mut case = unhealthy().case();
         at(&mut case, moment);
-        case.run.as_mut().expect("a run").baseline = vec![then.clone()];
-        let finding = case.ask(&GATE);
+        case.run.as_mut().expect("a run").baseline = vec![baseline.clone()];
+        let finding = case.evaluate(&GATE);
         assert_eq!(finding.status, Status::Warn, "{moment}: {finding:?}");
         assert!(finding.message.contains("it was so before the run"), "{}", finding.message);
         // Another one is worse.
-        let mut world = sick();
+        let mut world = unhealthy();
         not_ready(&mut world, "worker2");
         let mut case = world.case();
         at(&mut case, moment);
-        case.run.as_mut().expect("a run").baseline = vec![then];
-        assert_eq!(case.ask(&GATE).status, Status::Block, "{moment}");
+        case.run.as_mut().expect("a run").baseline = vec![baseline];
+        assert_eq!(case.evaluate(&GATE).status, Status::Block, "{moment}");
     }
 }
 
 #[test]
-fn what_was_not_read_is_unknown() {
+fn unreadable_source_is_unknown() {
     for kind in FailureKind::ALL {
         let mut case = cilium().case();
         case.facts.network_agent_pods = failed(*kind);
-        assert_eq!(case.ask(&GATE).status, Status::Unknown, "pods {kind}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "pods {kind}");
         let mut case = cilium().case();
         case.facts.daemon_sets = failed(*kind);
-        assert_eq!(case.ask(&GATE).status, Status::Unknown, "DaemonSets {kind}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "DaemonSets {kind}");
         let mut case = cilium().case();
         case.facts.cilium_nodes = failed(*kind);
-        assert_eq!(case.ask(&GATE).status, Status::Pass, "nobody asks");
-        agree(&mut case);
-        assert_eq!(case.ask(&GATE).status, Status::Unknown, "CiliumNodes {kind}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Pass, "nobody asks");
+        require_matching_cidrs(&mut case);
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "CiliumNodes {kind}");
     }
     let mut case = cilium().case();
     case.facts.network_agent_pods = Observation::NotAsked;
-    assert_eq!(case.ask(&GATE).status, Status::Unknown, "agents and no pods");
+    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "agents and no pods");
 }

@@ -10,7 +10,7 @@ use crate::gates::testing::mutation;
 use crate::gates::testing::{Case, ago, good, known, node, node_lease, now};
 
 /// Bends `worker3` (or another) of three nodes; `workers` are no control-plane nodes.
-fn bend(case: &mut Case, name: &str, workers: &[&str], change: impl Fn(&mut Value)) {
+fn mutate_node(case: &mut Case, name: &str, workers: &[&str], change: impl Fn(&mut Value)) {
     let documents: Vec<Value> = ["worker1", "worker2", "worker3"]
         .into_iter()
         .map(|each| {
@@ -51,10 +51,10 @@ type Row = (&'static str, fn(&mut Case), Status, Reason, &'static str);
 
 fn check(moments: &[Moment], rows: &[Row]) {
     for moment in moments {
-        for (row, bend, status, reason, message) in rows {
+        for (row, mutate, status, reason, message) in rows {
             let mut case = Case { moment: *moment, run: Some(RunContext::default()), ..Case::default() };
-            bend(&mut case);
-            let finding = case.ask(&GATE);
+            mutate(&mut case);
+            let finding = case.evaluate(&GATE);
             assert_eq!((finding.status, finding.reason), (*status, *reason), "{row} at {moment}: {finding:?}");
             assert!(finding.message.contains(message), "{row} at {moment}: {}", finding.message);
         }
@@ -64,7 +64,7 @@ fn check(moments: &[Moment], rows: &[Row]) {
 const BEFORE: [Moment; 3] = [Moment::Start, Moment::Cordoned, Moment::Handover];
 
 #[test]
-fn the_others_before_the_act() {
+fn checks_other_nodes_before_the_action() {
     use Reason::{NodeLeaseStale, NodeNetworkUnavailable, NodeNotReady, NodeUnderPressure};
     use Status::{Block, Pass, Unknown};
     let rows: [Row; 17] = [
@@ -77,7 +77,7 @@ fn the_others_before_the_act() {
         ),
         (
             "B14: not Ready",
-            |c| bend(c, "worker3", &[], set("Ready", "False")),
+            |c| mutate_node(c, "worker3", &[], set("Ready", "False")),
             Block,
             NodeNotReady,
             "node worker3 is not Ready: False (Why), since 2026-11-30T00:59:00Z",
@@ -85,7 +85,7 @@ fn the_others_before_the_act() {
         (
             "B13: Ready is Unknown, and with it all else: one problem",
             |c| {
-                bend(c, "worker3", &[], |document| {
+                mutate_node(c, "worker3", &[], |document| {
                     for condition in document["status"]["conditions"].as_array_mut().expect("a list") {
                         condition["status"] = json!("Unknown");
                     }
@@ -97,14 +97,14 @@ fn the_others_before_the_act() {
         ),
         (
             "no Ready at all",
-            |c| bend(c, "worker3", &[], without("Ready")),
+            |c| mutate_node(c, "worker3", &[], without("Ready")),
             Block,
             NodeNotReady,
             "is not Ready: missing",
         ),
         (
             "the target is asked by another gate",
-            |c| bend(c, "worker2", &[], set("Ready", "False")),
+            |c| mutate_node(c, "worker2", &[], set("Ready", "False")),
             Pass,
             Reason::Passed,
             "2",
@@ -144,43 +144,49 @@ fn the_others_before_the_act() {
         ),
         (
             "memory",
-            |c| bend(c, "worker3", &[], set("MemoryPressure", "True")),
+            |c| mutate_node(c, "worker3", &[], set("MemoryPressure", "True")),
             Block,
             NodeUnderPressure,
             "node worker3 has MemoryPressure (Why), since 2026-11-30T00:59:00Z",
         ),
         (
             "disk",
-            |c| bend(c, "worker3", &[], set("DiskPressure", "True")),
+            |c| mutate_node(c, "worker3", &[], set("DiskPressure", "True")),
             Block,
             NodeUnderPressure,
             "has DiskPressure",
         ),
         (
             "process ids, unknown",
-            |c| bend(c, "worker3", &[], set("PIDPressure", "Unknown")),
+            |c| mutate_node(c, "worker3", &[], set("PIDPressure", "Unknown")),
             Unknown,
             NodeUnderPressure,
             "whether node worker3 has PIDPressure is not known (Why)",
         ),
         (
             "a pressure that nobody reports",
-            |c| bend(c, "worker3", &[], without("DiskPressure")),
+            |c| mutate_node(c, "worker3", &[], without("DiskPressure")),
             Unknown,
             Reason::ObservationMalformed,
             "node worker3 has no condition DiskPressure, which every kubelet reports",
         ),
         (
             "no network",
-            |c| bend(c, "worker3", &[], set("NetworkUnavailable", "True")),
+            |c| mutate_node(c, "worker3", &[], set("NetworkUnavailable", "True")),
             Block,
             NodeNetworkUnavailable,
             "node worker3 has NetworkUnavailable",
         ),
-        ("a network", |c| bend(c, "worker3", &[], set("NetworkUnavailable", "False")), Pass, Reason::Passed, "2"),
+        (
+            "a network",
+            |c| mutate_node(c, "worker3", &[], set("NetworkUnavailable", "False")),
+            Pass,
+            Reason::Passed,
+            "2",
+        ),
         (
             "the network is unknown",
-            |c| bend(c, "worker3", &[], set("NetworkUnavailable", "Unknown")),
+            |c| mutate_node(c, "worker3", &[], set("NetworkUnavailable", "Unknown")),
             Unknown,
             NodeNetworkUnavailable,
             "whether node worker3 has NetworkUnavailable is not known",
@@ -190,7 +196,7 @@ fn the_others_before_the_act() {
 }
 
 #[test]
-fn what_counts_under_a_limit() {
+fn applies_max_unavailable_to_workers() {
     use Reason::{NodeNotReady, NodeUnderPressure};
     use Status::{Block, Warn};
     const WORKERS: [&str; 2] = ["worker1", "worker3"];
@@ -199,7 +205,7 @@ fn what_counts_under_a_limit() {
             "one worker of two",
             |c| {
                 c.settings.limits.max_unavailable = 2;
-                bend(c, "worker3", &WORKERS, set("Ready", "False"));
+                mutate_node(c, "worker3", &WORKERS, set("Ready", "False"));
             },
             Warn,
             NodeNotReady,
@@ -209,7 +215,7 @@ fn what_counts_under_a_limit() {
             "one worker, and something is unknown of it: it counts as failing",
             |c| {
                 c.settings.limits.max_unavailable = 2;
-                bend(c, "worker3", &WORKERS, set("DiskPressure", "Unknown"));
+                mutate_node(c, "worker3", &WORKERS, set("DiskPressure", "Unknown"));
             },
             Warn,
             NodeUnderPressure,
@@ -219,7 +225,7 @@ fn what_counts_under_a_limit() {
             "two workers of two",
             |c| {
                 c.settings.limits.max_unavailable = 2;
-                bend(c, "worker3", &WORKERS, set("Ready", "False"));
+                mutate_node(c, "worker3", &WORKERS, set("Ready", "False"));
                 leases(c, "worker1", 300);
             },
             Block,
@@ -230,7 +236,7 @@ fn what_counts_under_a_limit() {
             "a control-plane node, strictly",
             |c| {
                 c.settings.limits.max_unavailable = 5;
-                bend(c, "worker3", &["worker1"], set("Ready", "False"));
+                mutate_node(c, "worker3", &["worker1"], set("Ready", "False"));
             },
             Block,
             NodeNotReady,
@@ -238,7 +244,7 @@ fn what_counts_under_a_limit() {
         ),
         (
             "a worker and a limit of 1",
-            |c| bend(c, "worker3", &WORKERS, set("Ready", "False")),
+            |c| mutate_node(c, "worker3", &WORKERS, set("Ready", "False")),
             Block,
             NodeNotReady,
             "node worker3 is not Ready",
@@ -247,7 +253,7 @@ fn what_counts_under_a_limit() {
             "an ignored worker",
             |c| {
                 c.settings.limits.ignore_nodes = vec!["worker3".into()];
-                bend(c, "worker3", &WORKERS, set("Ready", "False"));
+                mutate_node(c, "worker3", &WORKERS, set("Ready", "False"));
             },
             Status::Pass,
             Reason::Passed,
@@ -257,7 +263,7 @@ fn what_counts_under_a_limit() {
             "an ignored control-plane node",
             |c| {
                 c.settings.limits.ignore_nodes = vec!["worker3".into()];
-                bend(c, "worker3", &[], set("Ready", "False"));
+                mutate_node(c, "worker3", &[], set("Ready", "False"));
             },
             Block,
             NodeNotReady,
@@ -268,20 +274,20 @@ fn what_counts_under_a_limit() {
 }
 
 #[test]
-fn verify_warns_and_settle_asks_all() {
+fn verify_warns_and_settle_checks_all_nodes() {
     use Reason::{NodeNotReady, NodeUnderPressure};
     let verify: [Row; 3] = [
         ("fine", |_| {}, Status::Pass, Reason::Passed, "all other 2 nodes"),
         (
             "another one fails: the target is not kept cordoned for it",
-            |c| bend(c, "worker3", &[], set("Ready", "False")),
+            |c| mutate_node(c, "worker3", &[], set("Ready", "False")),
             Status::Warn,
             NodeNotReady,
             "it does not keep worker2 cordoned, and no other node starts",
         ),
         (
             "the target is asked by another gate",
-            |c| bend(c, "worker2", &[], set("Ready", "False")),
+            |c| mutate_node(c, "worker2", &[], set("Ready", "False")),
             Status::Pass,
             Reason::Passed,
             "2",
@@ -292,7 +298,7 @@ fn verify_warns_and_settle_asks_all() {
         ("fine", |_| {}, Status::Pass, Reason::Passed, "all 3 nodes are Ready"),
         (
             "another one",
-            |c| bend(c, "worker3", &[], set("Ready", "False")),
+            |c| mutate_node(c, "worker3", &[], set("Ready", "False")),
             Status::Block,
             NodeNotReady,
             "node worker3 is not Ready",
@@ -301,7 +307,7 @@ fn verify_warns_and_settle_asks_all() {
             "the target, whatever the limit",
             |c| {
                 c.settings.limits.max_unavailable = 5;
-                bend(c, "worker2", &["worker2"], set("MemoryPressure", "True"));
+                mutate_node(c, "worker2", &["worker2"], set("MemoryPressure", "True"));
             },
             Status::Block,
             NodeUnderPressure,
@@ -310,7 +316,7 @@ fn verify_warns_and_settle_asks_all() {
         (
             "it was so at the start",
             |c| {
-                bend(c, "worker3", &[], set("DiskPressure", "True"));
+                mutate_node(c, "worker3", &[], set("DiskPressure", "True"));
                 c.run = Some(RunContext {
                     baseline: vec![baseline("status.conditions[DiskPressure]")],
                     ..RunContext::default()
@@ -323,7 +329,7 @@ fn verify_warns_and_settle_asks_all() {
         (
             "something else was so at the start",
             |c| {
-                bend(c, "worker3", &[], set("DiskPressure", "True"));
+                mutate_node(c, "worker3", &[], set("DiskPressure", "True"));
                 c.run = Some(RunContext {
                     baseline: vec![baseline("status.conditions[PIDPressure]")],
                     ..RunContext::default()
@@ -352,7 +358,7 @@ fn baseline(field: &str) -> Finding {
 }
 
 #[test]
-fn what_could_not_be_read() {
+fn unreadable_source_is_unknown() {
     use {Reason::ObservationFailed, Status::Unknown};
     let rows: [Row; 5] = [
         (
@@ -378,7 +384,9 @@ fn what_could_not_be_read() {
         ),
         (
             "an odd condition",
-            |c| bend(c, "worker3", &[], |document| document["status"]["conditions"][0]["status"] = json!("true")),
+            |c| {
+                mutate_node(c, "worker3", &[], |document| document["status"]["conditions"][0]["status"] = json!("true"))
+            },
             Unknown,
             Reason::ObservationMalformed,
             "Node worker3: status.conditions[0].status is `true`, wanted True, False or Unknown",
@@ -396,26 +404,26 @@ fn what_could_not_be_read() {
 }
 
 #[test]
-fn no_missing_or_odd_field_makes_a_block_fine() {
+fn corrupt_fields_never_unblock() {
     let with_node = |document: &Value| {
         let mut case = Case::default();
         case.facts.nodes = known(&[node("worker1"), node("worker2"), document.clone()]);
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
-    let bent = |change: &dyn Fn(&mut Value)| {
+    let mutated = |change: &dyn Fn(&mut Value)| {
         let mut document = node("worker3");
         change(&mut document);
         document
     };
-    mutation::check(&bent(&set("Ready", "False")), &[], with_node);
-    mutation::check(&bent(&set("MemoryPressure", "True")), &[], with_node);
+    mutation::check(&mutated(&set("Ready", "False")), &[], with_node);
+    mutation::check(&mutated(&set("MemoryPressure", "True")), &[], with_node);
     // Where no cloud provider and no plug-in reports the network there is no such condition; `last` in the list.
-    mutation::check(&bent(&set("NetworkUnavailable", "True")), &["/status/conditions/5 deleted"], with_node);
+    mutation::check(&mutated(&set("NetworkUnavailable", "True")), &["/status/conditions/5 deleted"], with_node);
 
     let with_lease = |document: &Value| {
         let mut case = Case::default();
         case.facts.leases = known(&[node_lease("worker1", 5), node_lease("worker2", 5), document.clone()]);
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     mutation::check(&node_lease("worker3", 41), &[], with_lease);
 }

@@ -48,7 +48,7 @@ fn other_nodes_block_the_start_and_the_target_blocks_its_verification() {
     ];
     for (row, change, expected) in rows {
         assert_eq!(
-            [Start, Handover, Verify, Settle].map(|moment| case(moment, change).ask(&GATE).status),
+            [Start, Handover, Verify, Settle].map(|moment| case(moment, change).evaluate(&GATE).status),
             expected,
             "{row}"
         );
@@ -56,18 +56,18 @@ fn other_nodes_block_the_start_and_the_target_blocks_its_verification() {
 }
 
 #[test]
-fn what_failed_before_the_run_does_not_hold_it() {
+fn preexisting_failure_only_warns() {
     let at = |moment| case(moment, |pods| crash(&mut pods[1]));
     for mut later in [at(Verify), at(Settle)] {
-        later.run.as_mut().unwrap().baseline = vec![at(Start).ask(&GATE)];
-        assert_eq!(later.ask(&GATE).status, Warn);
+        later.run.as_mut().unwrap().baseline = vec![at(Start).evaluate(&GATE)];
+        assert_eq!(later.evaluate(&GATE).status, Warn);
     }
 }
 
 #[test]
 fn the_post_check_names_the_pod_and_the_cause() {
     let Case { facts, settings, now, .. } = &case(Settle, |pods| crash(&mut pods[1]));
-    let result = crate::post_check::examine(&crate::post_check::Asked {
+    let result = crate::post_check::examine(&crate::post_check::PostCheckInput {
         facts,
         settings,
         nodes: &[],

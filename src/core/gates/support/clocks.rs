@@ -14,7 +14,7 @@ use crate::facts::Lease;
 use crate::gates::{Draft, GateInput};
 
 /// Seconds by which clocks may differ.
-const MOST_SKEW: i64 = 60;
+const MAX_SKEW_SECONDS: i64 = 60;
 /// Age in seconds that the Lease of a healthy node may reach.
 const LEASE_SECONDS: i64 = 40;
 
@@ -40,20 +40,20 @@ pub(crate) fn compare<'a>(input: &GateInput<'a>, draft: &mut Draft<'a>) {
         let message = "whether our clock is right cannot be told: no Ready node renews a Lease";
         return draft.unknown(Reason::ClockSkew, message, evidence);
     };
-    let ahead = ages.iter().filter(|(age, _)| *age < -MOST_SKEW).count();
+    let ahead = ages.iter().filter(|(age, _)| *age < -MAX_SKEW_SECONDS).count();
     let message = if ahead * 2 > ages.len() {
         let all = ages.len();
         format!(
             "our clock is behind: {ahead} of {all} Ready nodes renewed their Lease in the future, up to {} s",
             -newest
         )
-    } else if newest > MOST_SKEW + LEASE_SECONDS {
+    } else if newest > MAX_SKEW_SECONDS + LEASE_SECONDS {
         format!("our clock is ahead: the newest Lease of a Ready node is {newest} s old, and kubelets renew every 10 s")
     } else {
         return;
     };
     let object = format!("Lease {}/{}", Lease::NODE_NAMESPACE, lease.metadata.name);
     let seen = if newest < 0 { format!("{} s in the future", -newest) } else { format!("{newest} s ago") };
-    let wanted = format!("within {MOST_SKEW} s of our clock");
+    let wanted = format!("within {MAX_SKEW_SECONDS} s of our clock");
     draft.unknown(Reason::ClockSkew, message, Evidence::new(object, "spec.renewTime", seen, wanted));
 }

@@ -3,11 +3,11 @@
 //! An endpoint counts if it is ready, not terminating, and on a node that is Ready with a fresh Lease: the endpoint
 //! of a dead node stays ready until the node is marked (up to 50 s).
 
-pub(crate) mod sight;
+pub(crate) mod snapshot;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::listing::{Listing, built_in};
+use super::listing::{Listing, read_built_in};
 use super::nodes;
 use crate::api::names::{LABEL_DNS, LABEL_SERVICE_NAME};
 use crate::api::{Evidence, Finding, GateId, Moment, Reason, SourceId, Status};
@@ -21,18 +21,18 @@ pub(crate) struct DnsEndpoint {
     /// The pod's name, or its address where it is no pod.
     pub name: String,
     /// Where it is, and whether it counts there.
-    pub place: Place,
+    pub state: EndpointState,
 }
 
 /// Where an endpoint is.
 #[derive(Debug, Clone, PartialEq, Eq)]
-pub(crate) enum Place {
+pub(crate) enum EndpointState {
     /// On this node, which is Ready with a fresh Lease: it counts.
-    On(String),
+    ReadyOn(String),
     /// It does not count, and why.
-    Out(String),
+    Excluded(String),
     /// It cannot be told whether it counts, and why.
-    Doubtful(String),
+    Undetermined(String),
 }
 
 /// All that is known of who answers DNS.
@@ -49,7 +49,7 @@ pub(crate) struct Dns<'a> {
 }
 
 /// One endpoint as found, before the families are put together.
-struct Found<'a> {
+struct RawEndpoint<'a> {
     uid: Option<&'a str>,
     name: Option<&'a str>,
     addresses: &'a [String],
@@ -61,27 +61,27 @@ struct Found<'a> {
 /// Reads who answers DNS. None if that cannot be told, or nobody does: the draft holds the unknown or the block.
 pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Dns<'a>> {
     let services = services(draft, input);
-    let nodes = built_in(draft, SourceId::Nodes, &input.facts.nodes);
-    let leases = built_in(draft, SourceId::Leases, &input.facts.leases);
+    let nodes = read_built_in(draft, SourceId::Nodes, &input.facts.nodes);
+    let leases = read_built_in(draft, SourceId::Leases, &input.facts.leases);
     let services = services?;
     let (found, complete, backend, two_families) = if services.items.is_empty() {
         let pods = pods(draft, input)?;
         let backend =
             format!("the pods labelled {}={} in {}", LABEL_DNS.0, LABEL_DNS.1, input.settings.coredns.namespace);
-        (pods.items.iter().map(|pod| found_pod(pod)).collect(), pods.complete, backend, false)
+        (pods.items.iter().map(|pod| pod_endpoint(pod)).collect(), pods.complete, backend, false)
     } else {
         let slices = slices(draft, input, &services)?;
         let families: BTreeSet<&str> = slices.items.iter().map(|slice| slice.address_type.as_str()).collect();
         let names: Vec<String> = services.items.iter().map(|service| service.metadata.full_name()).collect();
         let backend = format!("Service {}", names.join(" and "));
         (
-            slices.items.iter().flat_map(|slice| found_endpoints(slice)).collect(),
+            slices.items.iter().flat_map(|slice| slice_endpoints(slice)).collect(),
             slices.complete,
             backend,
             families.len() > 1,
         )
     };
-    let found: Vec<Found<'_>> = found;
+    let found: Vec<RawEndpoint<'_>> = found;
     let complete = complete && services.complete;
     if found.is_empty() {
         if complete {
@@ -95,7 +95,7 @@ pub(crate) fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Optio
     }
     let (nodes, leases) = (nodes?, leases?);
     let endpoints =
-        distinct(&found).into_iter().map(|same| endpoint(input, &same, two_families, &nodes, &leases)).collect();
+        group_by_pod(&found).into_iter().map(|same| endpoint(input, &same, two_families, &nodes, &leases)).collect();
     Some(Dns { backend, endpoints, complete, nodes })
 }
 
@@ -108,8 +108,8 @@ pub(crate) const READS: &[SourceId] =
 fn ready_dns_endpoints(input: &GateInput<'_>) -> Option<usize> {
     let mut draft = Draft::new(GateId::CorednsReplicas, input);
     let counted = match read(&mut draft, input) {
-        Some(dns) if dns.doubtful() > 0 => return None,
-        Some(dns) => dns.places().count(),
+        Some(dns) if dns.undetermined() > 0 => return None,
+        Some(dns) => dns.serving_nodes().count(),
         None => 0,
     };
     (draft.finish(String::new()).status != Status::Unknown).then_some(counted)
@@ -117,7 +117,7 @@ fn ready_dns_endpoints(input: &GateInput<'_>) -> Option<usize> {
 
 /// The DNS Services. More than one is common: NodeLocal DNSCache adds `kube-dns-upstream` over the same pods.
 pub(crate) fn services<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Service>> {
-    let mut services = built_in(draft, SourceId::Services, &input.facts.services)?.within(
+    let mut services = read_built_in(draft, SourceId::Services, &input.facts.services)?.in_namespace(
         draft,
         "Service",
         &input.settings.coredns.namespace,
@@ -133,7 +133,7 @@ pub(crate) fn deployments<'a>(
     input: &'a GateInput<'a>,
     services: &Listing<'a, Service>,
 ) -> Option<(Vec<&'a Deployment>, Vec<&'a Deployment>)> {
-    let all = built_in(draft, SourceId::Deployments, &input.facts.deployments)?.within(
+    let all = read_built_in(draft, SourceId::Deployments, &input.facts.deployments)?.in_namespace(
         draft,
         "Deployment",
         &input.settings.coredns.namespace,
@@ -171,7 +171,7 @@ fn slices<'a>(
     input: &'a GateInput<'a>,
     services: &Listing<'a, Service>,
 ) -> Option<Listing<'a, EndpointSlice>> {
-    let mut slices = built_in(draft, SourceId::EndpointSlices, &input.facts.endpoint_slices)?.within(
+    let mut slices = read_built_in(draft, SourceId::EndpointSlices, &input.facts.endpoint_slices)?.in_namespace(
         draft,
         "EndpointSlice",
         &input.settings.coredns.namespace,
@@ -186,7 +186,7 @@ fn slices<'a>(
 
 fn pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'a, Pod>> {
     let metadata: fn(&Pod) -> &Metadata = |pod| &pod.metadata;
-    let mut pods = built_in(draft, SourceId::DnsPods, &input.facts.dns_pods)?.within(
+    let mut pods = read_built_in(draft, SourceId::DnsPods, &input.facts.dns_pods)?.in_namespace(
         draft,
         "Pod",
         &input.settings.coredns.namespace,
@@ -196,14 +196,14 @@ fn pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<Listing<'
     Some(pods)
 }
 
-fn found_pod(pod: &Pod) -> Found<'_> {
+fn pod_endpoint(pod: &Pod) -> RawEndpoint<'_> {
     let ready = pod.conditions.iter().find(|condition| condition.kind == "Ready").map(|condition| condition.status);
     let fault = match ready {
         _ if pod.metadata.deletion_timestamp.is_some() => Some("terminating".to_owned()),
         Some(TriState::True) => None,
         other => Some(format!("not ready: {}", other.map_or("no condition Ready", TriState::as_str))),
     };
-    Found {
+    RawEndpoint {
         uid: Some(pod.metadata.uid.as_str()).filter(|uid| !uid.is_empty()),
         name: Some(&pod.metadata.name),
         addresses: &[],
@@ -212,7 +212,7 @@ fn found_pod(pod: &Pod) -> Found<'_> {
     }
 }
 
-fn found_endpoints(slice: &EndpointSlice) -> impl Iterator<Item = Found<'_>> {
+fn slice_endpoints(slice: &EndpointSlice) -> impl Iterator<Item = RawEndpoint<'_>> {
     slice.endpoints.iter().map(|endpoint| {
         let fault = match (endpoint.terminating, endpoint.ready) {
             (true, _) => Some("terminating".to_owned()),
@@ -220,7 +220,7 @@ fn found_endpoints(slice: &EndpointSlice) -> impl Iterator<Item = Found<'_>> {
             (false, true) => None,
         };
         mutant!(CountsTerminating => let fault = fault.filter(|_| !endpoint.terminating));
-        Found {
+        RawEndpoint {
             uid: endpoint.target_uid.as_deref(),
             name: endpoint.target_name.as_deref(),
             addresses: &endpoint.addresses,
@@ -232,19 +232,19 @@ fn found_endpoints(slice: &EndpointSlice) -> impl Iterator<Item = Found<'_>> {
 
 /// Puts together what is one pod: the same uid, the same name, or a shared address. Dual-stack Services have a slice
 /// for each address family, and two Services may share their pods.
-fn distinct<'a, 'b>(found: &'b [Found<'a>]) -> Vec<Vec<&'b Found<'a>>> {
-    let same = |one: &Found<'_>, other: &Found<'_>| {
+fn group_by_pod<'a, 'b>(found: &'b [RawEndpoint<'a>]) -> Vec<Vec<&'b RawEndpoint<'a>>> {
+    let same = |one: &RawEndpoint<'_>, other: &RawEndpoint<'_>| {
         (one.uid.is_some() && one.uid == other.uid)
             || (one.name.is_some() && one.name == other.name)
             || ((one.uid.is_none() || other.uid.is_none())
                 && one.addresses.iter().any(|address| other.addresses.contains(address)))
     };
-    let mut groups: Vec<Vec<&Found<'_>>> = Vec::new();
+    let mut groups: Vec<Vec<&RawEndpoint<'_>>> = Vec::new();
     for next in found {
         // An entry can tie groups that nothing tied before, so all that match are joined.
         let (matching, mut rest): (Vec<_>, Vec<_>) =
             groups.into_iter().partition(|group| group.iter().any(|member| same(member, next)));
-        let mut joined: Vec<&Found<'_>> = matching.into_iter().flatten().collect();
+        let mut joined: Vec<&RawEndpoint<'_>> = matching.into_iter().flatten().collect();
         joined.push(next);
         rest.push(joined);
         groups = rest;
@@ -254,7 +254,7 @@ fn distinct<'a, 'b>(found: &'b [Found<'a>]) -> Vec<Vec<&'b Found<'a>>> {
 
 fn endpoint(
     input: &GateInput<'_>,
-    same: &[&Found<'_>],
+    same: &[&RawEndpoint<'_>],
     two_families: bool,
     nodes: &Listing<'_, Node>,
     leases: &Listing<'_, Lease>,
@@ -270,55 +270,62 @@ fn endpoint(
     let anonymous = same.iter().all(|found| found.uid.is_none() && found.name.is_none());
     let places: BTreeSet<Option<&str>> = same.iter().map(|found| found.node).collect();
     let place = match (fault, places.first().copied().flatten()) {
-        (Some(fault), _) => Place::Out(fault),
-        (None, _) if anonymous && two_families => {
-            Place::Doubtful("it has no targetRef, so it may be another address of one that counts".to_owned())
-        }
-        (None, Some(node)) if places.len() == 1 => place_on(input, node, nodes, leases),
-        (None, _) => Place::Doubtful("it has no nodeName, or two".to_owned()),
+        (Some(fault), _) => EndpointState::Excluded(fault),
+        (None, _) if anonymous && two_families => EndpointState::Undetermined(
+            "it has no targetRef, so it may be another address of one that counts".to_owned(),
+        ),
+        (None, Some(node)) if places.len() == 1 => state_on_node(input, node, nodes, leases),
+        (None, _) => EndpointState::Undetermined("it has no nodeName, or two".to_owned()),
     };
-    DnsEndpoint { name, place }
+    DnsEndpoint { name, state: place }
 }
 
-fn place_on(input: &GateInput<'_>, name: &str, nodes: &Listing<'_, Node>, leases: &Listing<'_, Lease>) -> Place {
+fn state_on_node(
+    input: &GateInput<'_>,
+    name: &str,
+    nodes: &Listing<'_, Node>,
+    leases: &Listing<'_, Lease>,
+) -> EndpointState {
     let Some(node) = nodes.items.iter().find(|node| node.metadata.name == name) else {
         let why = format!("node {name} does not exist");
         return if nodes.complete {
-            Place::Out(why)
+            EndpointState::Excluded(why)
         } else {
-            Place::Doubtful(format!("node {name} could not be read"))
+            EndpointState::Undetermined(format!("node {name} could not be read"))
         };
     };
     if let Some((why, _, _)) = nodes::not_ready(node) {
-        return Place::Out(why);
+        return EndpointState::Excluded(why);
     }
     match nodes::lease_age_seconds(input, &leases.items, name) {
-        _ if nodes::lease_is_fresh(input, &leases.items, name) => Place::On(name.to_owned()),
-        Some(age) => Place::Out(format!("node {name} last renewed its Lease {age} s ago")),
-        None if leases.complete => Place::Out(format!("node {name} has no Lease")),
-        None => Place::Doubtful(format!("the Lease of node {name} could not be read")),
+        _ if nodes::lease_is_fresh(input, &leases.items, name) => EndpointState::ReadyOn(name.to_owned()),
+        Some(age) => EndpointState::Excluded(format!("node {name} last renewed its Lease {age} s ago")),
+        None if leases.complete => EndpointState::Excluded(format!("node {name} has no Lease")),
+        None => EndpointState::Undetermined(format!("the Lease of node {name} could not be read")),
     }
 }
 
 impl Dns<'_> {
     /// The nodes of the endpoints that count, one entry for each endpoint.
-    pub(crate) fn places(&self) -> impl Iterator<Item = &str> {
-        self.endpoints.iter().filter_map(|endpoint| match &endpoint.place {
-            Place::On(node) => Some(node.as_str()),
-            Place::Out(_) | Place::Doubtful(_) => None,
+    pub(crate) fn serving_nodes(&self) -> impl Iterator<Item = &str> {
+        self.endpoints.iter().filter_map(|endpoint| match &endpoint.state {
+            EndpointState::ReadyOn(node) => Some(node.as_str()),
+            EndpointState::Excluded(_) | EndpointState::Undetermined(_) => None,
         })
     }
 
     /// How many endpoints might count.
-    pub(crate) fn doubtful(&self) -> usize {
-        self.endpoints.iter().filter(|endpoint| matches!(endpoint.place, Place::Doubtful(_))).count()
+    pub(crate) fn undetermined(&self) -> usize {
+        self.endpoints.iter().filter(|endpoint| matches!(endpoint.state, EndpointState::Undetermined(_))).count()
     }
 
     /// All endpoints in words: `coredns-a on worker1, coredns-b not counted (not ready)`.
-    pub(crate) fn told(&self) -> String {
-        let one = |endpoint: &DnsEndpoint| match &endpoint.place {
-            Place::On(node) => format!("{} on {node}", endpoint.name),
-            Place::Out(why) | Place::Doubtful(why) => format!("{} not counted ({why})", endpoint.name),
+    pub(crate) fn describe(&self) -> String {
+        let one = |endpoint: &DnsEndpoint| match &endpoint.state {
+            EndpointState::ReadyOn(node) => format!("{} on {node}", endpoint.name),
+            EndpointState::Excluded(why) | EndpointState::Undetermined(why) => {
+                format!("{} not counted ({why})", endpoint.name)
+            }
         };
         // More names than this make no sentence; the evidence has the numbers.
         let shown = 6;
@@ -330,20 +337,21 @@ impl Dns<'_> {
     }
 
     /// Reports that there are fewer than wanted: a block where that is certain, else an unknown.
-    pub(crate) fn lacking(&self, draft: &mut Draft<'_>, counted: usize, wanted: usize, lack: Lack) {
-        let evidence = Evidence::new(&self.backend, lack.field, counted.to_string(), format!(">= {wanted}"));
-        if counted + self.doubtful() >= wanted {
-            let message = format!("{}, and {} cannot be placed: {}", lack.message, self.doubtful(), self.told());
+    pub(crate) fn report_shortage(&self, draft: &mut Draft<'_>, counted: usize, wanted: usize, shortage: Shortage) {
+        let evidence = Evidence::new(&self.backend, shortage.field, counted.to_string(), format!(">= {wanted}"));
+        if counted + self.undetermined() >= wanted {
+            let message =
+                format!("{}, and {} cannot be placed: {}", shortage.message, self.undetermined(), self.describe());
             draft.unknown(Reason::ObservationMalformed, message, evidence);
         } else if self.complete {
-            draft.block(lack.reason, format!("{}: {}", lack.message, self.told()), evidence);
+            draft.block(shortage.reason, format!("{}: {}", shortage.message, self.describe()), evidence);
         }
         // What is incomplete is an unknown of the draft already.
     }
 }
 
 /// What is lacking, in words.
-pub(crate) struct Lack {
+pub(crate) struct Shortage {
     /// The reason if it is certain.
     pub reason: Reason,
     /// The field of the evidence.
@@ -356,7 +364,7 @@ pub(crate) struct Lack {
 /// finding with the same reason is comparable, and counts must not have fallen.
 pub(crate) fn no_worse_than_baseline(input: &GateInput<'_>, finding: Finding) -> Finding {
     let settling = matches!(input.moment, Moment::Verify | Moment::Settle);
-    let (Some(run), true, true) = (input.run, settling, finding.stops()) else { return finding };
+    let (Some(run), true, true) = (input.run, settling, finding.blocks()) else { return finding };
     let covered = run.baseline.iter().any(|then| {
         then.gate == finding.gate
             && then.reason == finding.reason
@@ -389,7 +397,7 @@ mod tests {
     type Row = (&'static str, fn(&mut World), fn(&mut Case), Option<usize>);
 
     #[test]
-    fn a_server_that_does_not_answer_is_no_moment_without_dns() {
+    fn failed_read_is_not_a_dns_outage() {
         let failed = |case: &mut Case| {
             case.facts.services =
                 Observation::Failed { kind: FailureKind::Transport, detail: "no".to_owned(), at: now() };
@@ -414,11 +422,11 @@ mod tests {
                 None,
             ),
         ];
-        for (name, bend, shape, wanted) in rows {
+        for (name, mutate, configure, wanted) in rows {
             let mut world = World::healthy();
-            bend(&mut world);
+            mutate(&mut world);
             let mut case = world.case();
-            shape(&mut case);
+            configure(&mut case);
             assert_eq!(ready_dns_endpoints(&case.input()), wanted, "{name}");
         }
     }

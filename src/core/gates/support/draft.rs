@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 
-use crate::api::{Evidence, Finding, GateId, Heals, Outlook, Reason, SourceId, Status};
+use crate::api::{Evidence, Finding, GateId, Reason, Remediation, SelfResolving, SourceId, Status};
 use crate::facts::{FailureKind, Item, Listed, Observation, spec_of};
 use crate::gates::GateInput;
-use crate::matrix::time_for;
+use crate::matrix::time_allowance;
 use crate::mutant;
 
 /// What a source says to a gate.
@@ -18,7 +18,7 @@ pub enum Read<T> {
     /// It could not be read or is too old. The draft already holds the unknown.
     Unreadable,
     /// This input cannot answer.
-    NotAsked,
+    NotQueried,
 }
 
 /// One thing that is wrong.
@@ -30,7 +30,7 @@ struct Problem {
     since: Option<Timestamp>,
     evidence: Vec<Evidence>,
     /// Where the gate knows more than the reason says.
-    outlook: Option<Outlook>,
+    remediation: Option<Remediation>,
 }
 
 /// A finding in the making.
@@ -73,7 +73,7 @@ impl<'a> Draft<'a> {
             }
             Read::Absent => Read::Absent,
             Read::Unreadable => Read::Unreadable,
-            Read::NotAsked => Read::NotAsked,
+            Read::NotQueried => Read::NotQueried,
         }
     }
 
@@ -94,7 +94,7 @@ impl<'a> Draft<'a> {
         }
         mutant!(FailedIsAbsent if matches!(observation, Observation::Failed { .. }) => return Read::Absent);
         match observation {
-            Observation::NotAsked => Read::NotAsked,
+            Observation::NotAsked => Read::NotQueried,
             Observation::Absent { .. } => Read::Absent,
             Observation::Known { value, .. } => Read::Known(value),
             Observation::Failed { kind, detail, .. } => {
@@ -104,7 +104,7 @@ impl<'a> Draft<'a> {
                     Evidence::new(source.as_str(), "read", kind.as_str(), "an answer"),
                 );
                 if *kind == FailureKind::Forbidden {
-                    self.heals(Heals::No, None);
+                    self.set_self_resolving(SelfResolving::No, None);
                 }
                 Read::Unreadable
             }
@@ -115,7 +115,7 @@ impl<'a> Draft<'a> {
     fn max_age_seconds(&self, source: SourceId) -> i64 {
         let matrix = self.input.facts.matrix.known().filter(|_| source == SourceId::Matrix);
         let row = matrix.map_or(0, |matrix| matrix.nodes.len().min(matrix.cells.len()));
-        let more = i64::try_from(time_for(row).as_secs()).unwrap_or(0);
+        let more = i64::try_from(time_allowance(row).as_secs()).unwrap_or(0);
         spec_of(source).map_or(DEFAULT_MAX_AGE_SECONDS + more, |spec| spec.max_age_seconds)
     }
 
@@ -143,54 +143,58 @@ impl<'a> Draft<'a> {
         since: Option<Timestamp>,
         evidence: Vec<Evidence>,
     ) {
-        self.problems.push(Problem { status, reason, message, since, evidence, outlook: None });
+        self.problems.push(Problem { status, reason, message, since, evidence, remediation: None });
     }
 
     /// Says of the problem that was added last whether and when it heals, where that is not as usual for its reason.
-    pub fn heals(&mut self, heals: Heals, wait_ends: Option<Timestamp>) {
+    pub fn set_self_resolving(&mut self, heals: SelfResolving, wait_ends: Option<Timestamp>) {
         if let Some(last) = self.problems.last() {
-            self.outlook(Outlook::of(last.reason).healing(heals, wait_ends));
+            self.set_remediation(Remediation::of(last.reason).with_resolution(heals, wait_ends));
         }
     }
 
     /// Gives the problem that was added last a way out of its own.
-    pub fn outlook(&mut self, outlook: Outlook) {
+    pub fn set_remediation(&mut self, remediation: Remediation) {
         if let Some(last) = self.problems.last_mut() {
-            last.outlook = Some(outlook);
+            last.remediation = Some(remediation);
         }
     }
 
     /// Whether something blocks or is unknown so far.
     #[must_use]
-    pub fn stops(&self) -> bool {
+    pub fn is_blocking(&self) -> bool {
         self.problems.iter().any(|problem| matches!(problem.status, Status::Block | Status::Unknown))
     }
 
     /// The answer: the worst problem (the first of equals) with all evidence, or a pass with this sentence.
     #[must_use]
     pub fn finish(self, pass: impl Into<String>) -> Finding {
-        self.end(Status::Pass, Reason::Passed, pass.into())
+        self.build(Status::Pass, Reason::Passed, pass.into())
     }
 
     /// The gate does not apply, unless a problem was found on the way.
     #[must_use]
     pub fn not_applicable(self, reason: Reason, message: impl Into<String>) -> Finding {
-        self.end(Status::NotApplicable, reason, message.into())
+        self.build(Status::NotApplicable, reason, message.into())
     }
 
-    fn end(mut self, status: Status, reason: Reason, message: String) -> Finding {
+    fn build(mut self, status: Status, reason: Reason, message: String) -> Finding {
         // A stable sort: what was found first among equals stays first.
         self.problems.sort_by_key(|problem| std::cmp::Reverse(problem.status));
         let (status, reason, message, since) = match self.problems.split_first() {
             None => (status, reason, message, None),
-            Some((worst, rest)) => {
-                (worst.status, worst.reason, format!("{}{}", worst.message, more(worst.reason, rest)), worst.since)
-            }
+            Some((worst, rest)) => (
+                worst.status,
+                worst.reason,
+                format!("{}{}", worst.message, others_suffix(worst.reason, rest)),
+                worst.since,
+            ),
         };
         // Beside what stops, a warning need not end.
-        let in_the_way = self.problems.iter_mut().filter(|problem| problem.status >= status.min(Status::Unknown));
-        let outlooks: Vec<Outlook> =
-            in_the_way.map(|problem| problem.outlook.take().unwrap_or_else(|| Outlook::of(problem.reason))).collect();
+        let relevant = self.problems.iter_mut().filter(|problem| problem.status >= status.min(Status::Unknown));
+        let remediations: Vec<Remediation> = relevant
+            .map(|problem| problem.remediation.take().unwrap_or_else(|| Remediation::of(problem.reason)))
+            .collect();
         let mut evidence: Vec<Evidence> = self.problems.into_iter().flat_map(|problem| problem.evidence).collect();
         let evidence_left_out = evidence.len().saturating_sub(Finding::MAX_EVIDENCE);
         evidence.truncate(Finding::MAX_EVIDENCE);
@@ -204,18 +208,18 @@ impl<'a> Draft<'a> {
             evidence_left_out,
             observed_at: self.observed_at,
             since,
-            outlook: Outlook::of_all(&outlooks),
+            outlook: Remediation::combine(&remediations),
         }
     }
 }
 
 /// How many problems more there are, and the reasons among them that the sentence before does not have.
-fn more(told: Reason, rest: &[Problem]) -> String {
+fn others_suffix(summary: Reason, rest: &[Problem]) -> String {
     if rest.is_empty() {
         return String::new();
     }
     let mut others: Vec<(Reason, usize)> = Vec::new();
-    for problem in rest.iter().filter(|problem| problem.reason != told) {
+    for problem in rest.iter().filter(|problem| problem.reason != summary) {
         match others.iter_mut().find(|(reason, _)| *reason == problem.reason) {
             Some((_, count)) => *count += 1,
             None => others.push((problem.reason, 1)),
@@ -232,7 +236,7 @@ fn more(told: Reason, rest: &[Problem]) -> String {
 
 /// What a finding says up to the count of what else is wrong; which reasons those have is shown at the draft.
 #[cfg(test)]
-pub(crate) fn sentence(finding: &Finding) -> &str {
+pub(crate) fn main_message(finding: &Finding) -> &str {
     let counted = finding.message.rfind("; and ").map_or(0, |at| at + "; and ".len());
     let names = finding.message[counted..].find(" more (").map(|at| counted + at + " more".len());
     &finding.message[..names.unwrap_or(finding.message.len())]
@@ -248,7 +252,7 @@ mod tests {
     use crate::gates::testing::Case;
 
     #[test]
-    fn the_worst_problem_speaks_and_the_others_are_counted() {
+    fn reports_the_worst_problem_and_counts_the_others() {
         let case = Case::default();
         let input = case.input();
         let mut draft = Draft::new(GateId::Control, &input);
@@ -263,24 +267,24 @@ mod tests {
     }
 
     #[test]
-    fn the_way_out_is_that_of_what_stops() {
+    fn remediation_comes_from_blocking_problems() {
         let case = Case::default();
         let input = case.input();
         let mut draft = Draft::new(GateId::Control, &input);
-        let heals = |draft: &Draft<'_>| draft.clone().finish("fine").outlook.map(|outlook| outlook.heals);
+        let heals = |draft: &Draft<'_>| draft.clone().finish("fine").outlook.map(|remediation| remediation.heals);
         assert_eq!(heals(&draft), None);
         draft.warn(Reason::ObserveMode, "stays", Evidence::new("Node a", "f", "v", "w"));
-        assert_eq!(heals(&draft), Some(Heals::No));
+        assert_eq!(heals(&draft), Some(SelfResolving::No));
         draft.block(Reason::BackupRunning, "ends", Evidence::new("Node a", "f", "v", "w"));
-        assert_eq!(heals(&draft), Some(Heals::Yes));
+        assert_eq!(heals(&draft), Some(SelfResolving::Yes));
         let refused: Listed<u8> =
             Observation::Failed { kind: FailureKind::Forbidden, detail: "no".into(), at: input.now };
         let _ = draft.read(SourceId::Nodes, &refused);
-        assert_eq!(heals(&draft), Some(Heals::No));
+        assert_eq!(heals(&draft), Some(SelfResolving::No));
     }
 
     #[test]
-    fn what_is_only_counted_is_named_by_its_reason() {
+    fn other_problems_are_listed_by_reason() {
         let rows: [(&[Reason], &str); 4] = [
             (&[Reason::Halted], "0"),
             (&[Reason::Halted, Reason::Halted], "0; and 1 more"),
@@ -302,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_bad_item_does_not_hide_the_good_ones_and_is_never_fine() {
+    fn malformed_item_is_unknown_and_valid_items_are_returned() {
         let case = Case::default();
         let input = case.input();
         let bad = Malformed { object: "Node b".into(), path: "spec".into(), problem: "is missing".into() };

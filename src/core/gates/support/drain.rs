@@ -1,9 +1,9 @@
 //! The target's pods as its drain sees them. Shared by the gates about them.
 
-use super::listing::{built_in, lacks};
+use super::listing::{read_built_in, report_missing_field};
 use crate::api::{Evidence, Reason, SourceId};
 use crate::config::Settings;
-use crate::drain::{Question, View};
+use crate::drain::{DrainInput, DrainView};
 use crate::facts::Pod;
 use crate::gates::{Draft, GateInput};
 
@@ -14,24 +14,24 @@ pub(crate) const READS: &[SourceId] =
 
 /// Looks at the target's pods. None, with the unknown in the draft, where they could not be read. maint's own pods
 /// that act on nodes are none of the drain's business.
-pub(crate) fn view<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<View<'a>> {
-    for pod in built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?.items {
+pub(crate) fn classify_pods<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<DrainView<'a>> {
+    for pod in read_built_in(draft, SourceId::TargetPods, &input.facts.target_pods)?.items {
         if pod.metadata.namespace.is_empty() {
-            lacks(draft, "Pod", &pod.metadata, "metadata.namespace", "a namespace");
+            report_missing_field(draft, "Pod", &pod.metadata, "metadata.namespace", "a namespace");
         } else if pod.node_name.is_none() && pod.phase == "Running" {
-            lacks(draft, "Pod", &pod.metadata, "spec.nodeName", "the node that it runs on");
+            report_missing_field(draft, "Pod", &pod.metadata, "spec.nodeName", "the node that it runs on");
         }
     }
-    let question = Question {
+    let question = DrainInput {
         node: input.target,
         settings: input.settings,
         action: input.run.and_then(|run| run.action),
         now: input.now,
     };
-    match View::of(input.facts, &question, |pod| acts_on_nodes(input.settings, pod)) {
+    match DrainView::of(input.facts, &question, |pod| is_action_pod(input.settings, pod)) {
         Ok(view) => Some(view),
         Err(why) => {
-            if !draft.stops() {
+            if !draft.is_blocking() {
                 let evidence = Evidence::new(SourceId::TargetPods.as_str(), "read", "not understood", "a list");
                 draft.unknown(Reason::ObservationMalformed, why, evidence);
             }
@@ -41,7 +41,7 @@ pub(crate) fn view<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Optio
 }
 
 /// Whether a pod is one of those by which maint acts on nodes: none of a drain's business.
-pub(crate) fn acts_on_nodes(settings: &Settings, pod: &Pod) -> bool {
+pub(crate) fn is_action_pod(settings: &Settings, pod: &Pod) -> bool {
     [&settings.action.pod.namespace, &settings.kured.sentinel.namespace].contains(&&pod.metadata.namespace)
 }
 

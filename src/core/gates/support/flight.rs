@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::listing::not_asked;
+use super::listing::not_queried;
 use super::reading::may_be_a_dump;
 use crate::api::SourceId;
 use crate::api::names::ANNOTATION_OWNER;
@@ -17,14 +17,14 @@ pub(crate) fn nodes_in_flight<'a>(
     input: &'a GateInput<'a>,
     nodes: &[&'a Node],
 ) -> Option<BTreeSet<&'a str>> {
-    let records = match draft.read(SourceId::Maintenances, &input.facts.maintenances) {
-        Read::Known(records) => records,
+    let maintenances = match draft.read(SourceId::Maintenances, &input.facts.maintenances) {
+        Read::Known(maintenances) => maintenances,
         Read::Absent => vec![],
-        Read::NotAsked if may_be_a_dump(input) => vec![],
-        Read::NotAsked => return not_asked(draft, SourceId::Maintenances),
+        Read::NotQueried if may_be_a_dump(input) => vec![],
+        Read::NotQueried => return not_queried(draft, SourceId::Maintenances),
         Read::Unreadable => return None,
     };
-    let recorded = records.into_iter().filter(|record| record.in_flight()).map(|record| record.node_name.as_str());
+    let recorded = maintenances.into_iter().filter(|record| record.in_flight()).map(|record| record.node_name.as_str());
     let owned = nodes.iter().filter(|node| node.metadata.annotations.contains_key(ANNOTATION_OWNER));
     Some(recorded.chain(owned.map(|node| node.metadata.name.as_str())).collect())
 }

@@ -20,19 +20,19 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         BTreeSet::from([(namespace.to_owned(), labels.to_owned())])
     };
     let selected = match source {
-        SourceId::PersistentVolumes if pods().any(|pod| !pod.place.claims.is_empty()) => everything(),
-        SourceId::OtherPods if is_small(facts, settings) && pods().any(needs_room) => everything(),
+        SourceId::PersistentVolumes if pods().any(|pod| !pod.placement.claims.is_empty()) => everything(),
+        SourceId::OtherPods if is_small_cluster(facts, settings) && pods().any(needs_capacity) => everything(),
         SourceId::OtherPods => {
             let found = settings.workloads.identity_providers.iter().flat_map(|labels| {
-                let of_it = pods().filter(|pod| labels.selector().matches(&pod.metadata.labels));
-                of_it.map(|pod| (pod.metadata.namespace.clone(), labels.to_string()))
+                let matching = pods().filter(|pod| labels.selector().matches(&pod.metadata.labels));
+                matching.map(|pod| (pod.metadata.namespace.clone(), labels.to_string()))
             });
             found.collect()
         }
         SourceId::WebhookEndpoints => {
             let namespaces: BTreeSet<&String> = pods().map(|pod| &pod.metadata.namespace).collect();
             let all =
-                facts.validating_webhooks.good().chain(facts.mutating_webhooks.good()).flat_map(|one| &one.closed);
+                facts.validating_webhooks.good().chain(facts.mutating_webhooks.good()).flat_map(|one| &one.fail_closed);
             all.filter(|webhook| namespaces.contains(&webhook.namespace))
                 .map(|webhook| {
                     (webhook.namespace.clone(), format!("{}={}", names::LABEL_SERVICE_NAME, webhook.service))
@@ -42,7 +42,7 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
         SourceId::DatabasePods => {
             settings.databases.iter().map(|one| (one.namespace.clone(), one.pods.to_string())).collect()
         }
-        SourceId::StaticPods | SourceId::WorkloadPods if is_small(facts, settings) => everything(),
+        SourceId::StaticPods | SourceId::WorkloadPods if is_small_cluster(facts, settings) => everything(),
         SourceId::StaticPods => control_plane(),
         SourceId::ControlPlanePods if !facts.nodes.good().any(etcd::has_voter_condition) => control_plane(),
         SourceId::WorkloadPods => {
@@ -58,13 +58,16 @@ pub fn selections(source: SourceId, facts: &Facts, settings: &Settings) -> Vec<(
 }
 
 /// Whether the cluster is small enough for a list of all its pods.
-pub(crate) fn is_small(facts: &Facts, settings: &Settings) -> bool {
+pub(crate) fn is_small_cluster(facts: &Facts, settings: &Settings) -> bool {
     facts.nodes.known().is_some_and(|nodes| nodes.len() <= settings.workloads.capacity_max_nodes)
 }
 
 /// Whether a pod would be made anew on another node, and may ask for something there.
-pub(crate) fn needs_room(pod: &Pod) -> bool {
-    let moves = pod.controller.is_some() && !pod.is_of("DaemonSet") && !pod.is_of("InstanceManager") && !pod.mirror;
-    let runs = !pod.is_finished() && !pod.is_ending();
+pub(crate) fn needs_capacity(pod: &Pod) -> bool {
+    let moves = pod.controller.is_some()
+        && !pod.is_controlled_by("DaemonSet")
+        && !pod.is_controlled_by("InstanceManager")
+        && !pod.mirror;
+    let runs = !pod.is_finished() && !pod.is_terminating();
     moves && runs && pod.demand.as_ref().is_none_or(|demand| demand.requests != Resources::default())
 }

@@ -15,7 +15,7 @@ pub(crate) struct Listing<'a, T> {
 
 /// Reads a list that every cluster can answer. None, with the unknown in the draft, where it was not answered: a
 /// dump without a file for the kind, and a kind that the API denies although it is built in, prove nothing.
-pub(crate) fn built_in<'a, T>(
+pub(crate) fn read_built_in<'a, T>(
     draft: &mut Draft<'a>,
     source: SourceId,
     listed: &'a Listed<T>,
@@ -34,19 +34,19 @@ pub(crate) fn built_in<'a, T>(
             );
             None
         }
-        Read::NotAsked => not_asked(draft, source),
+        Read::NotQueried => not_queried(draft, source),
     }
 }
 
 /// The unknown of what nobody asked for: a dump without a file for the kind, or a reader that was not told.
-pub(crate) fn not_asked<T>(draft: &mut Draft<'_>, source: SourceId) -> Option<T> {
+pub(crate) fn not_queried<T>(draft: &mut Draft<'_>, source: SourceId) -> Option<T> {
     let evidence = Evidence::new(source.as_str(), "read", "not asked", "an answer");
     draft.unknown(Reason::NotAsked, format!("nothing asked for {source}"), evidence);
     None
 }
 
 /// The unknown of an object without a field by which it is matched with others: it would match none, and look harmless.
-pub(crate) fn lacks(draft: &mut Draft<'_>, kind: &str, of: &Metadata, field: &str, wanted: &str) {
+pub(crate) fn report_missing_field(draft: &mut Draft<'_>, kind: &str, of: &Metadata, field: &str, wanted: &str) {
     let object = format!("{kind} {}", of.full_name());
     let message = format!("{object}: {field} is missing");
     draft.unknown(Reason::ObservationMalformed, message, Evidence::new(object, field, "missing", wanted));
@@ -55,7 +55,7 @@ pub(crate) fn lacks(draft: &mut Draft<'_>, kind: &str, of: &Metadata, field: &st
 impl<T> Listing<'_, T> {
     /// Keeps the objects of one namespace. One that does not tell its namespace may belong to it: it is dropped, and
     /// becomes an unknown.
-    pub(crate) fn within(
+    pub(crate) fn in_namespace(
         mut self,
         draft: &mut Draft<'_>,
         kind: &str,
@@ -66,7 +66,7 @@ impl<T> Listing<'_, T> {
             let of = metadata(item);
             if of.namespace.is_empty() {
                 self.complete = false;
-                lacks(draft, kind, of, "metadata.namespace", "a namespace");
+                report_missing_field(draft, kind, of, "metadata.namespace", "a namespace");
             }
         }
         self.items.retain(|item| metadata(item).namespace == namespace);
@@ -86,7 +86,7 @@ mod tests {
     type Row = (&'static str, Listed<Service>, Option<(usize, bool)>, Status, Reason);
 
     #[test]
-    fn a_list_that_was_not_answered_is_never_empty() {
+    fn unavailable_list_is_never_treated_as_empty() {
         let good = json!({"metadata": {"name": "a", "namespace": "x"}, "spec": {}});
         let nowhere = json!({"metadata": {"name": "b"}, "spec": {}});
         let broken = json!({"metadata": {"name": "c", "namespace": "x"}});
@@ -114,8 +114,8 @@ mod tests {
         let input = case.input();
         for (name, listed, expected, status, reason) in rows {
             let mut draft = Draft::new(GateId::CorednsReplicas, &input);
-            let listing = built_in(&mut draft, SourceId::Services, &listed)
-                .map(|listing| listing.within(&mut draft, "Service", "x", |service| &service.metadata));
+            let listing = read_built_in(&mut draft, SourceId::Services, &listed)
+                .map(|listing| listing.in_namespace(&mut draft, "Service", "x", |service| &service.metadata));
             assert_eq!(listing.map(|listing| (listing.items.len(), listing.complete)), expected, "{name}");
             let finding = draft.finish("fine");
             assert_eq!((finding.status, finding.reason), (status, reason), "{name}: {}", finding.message);

@@ -19,7 +19,7 @@ pub(crate) struct LonghornSettings<'a> {
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) enum Setting {
     /// This value.
-    Is(String),
+    Value(String),
     /// Longhorn has no such setting (an older release).
     Missing,
     /// It could not be read or understood, and why.
@@ -36,7 +36,7 @@ pub(crate) enum DrainPolicy {
     /// Longhorn first moves the replicas away, as many as the policy names.
     Evicts,
     /// Nothing holds the drain.
-    Always,
+    AlwaysAllow,
 }
 
 impl<'a> LonghornSettings<'a> {
@@ -50,7 +50,7 @@ impl<'a> LonghornSettings<'a> {
         let items = match draft.observe(SourceId::LonghornSettings, &input.facts.longhorn_settings) {
             Read::Known(items) => items,
             Read::Unreadable => return Self::unread(),
-            Read::Absent | Read::NotAsked => {
+            Read::Absent | Read::NotQueried => {
                 let evidence = Evidence::new("longhorn-settings", "read", "no answer", "a list");
                 let message = "nothing is known of longhorn-settings, although Longhorn is installed";
                 draft.unknown(Reason::ObservationFailed, message, evidence);
@@ -90,8 +90,8 @@ impl<'a> LonghornSettings<'a> {
         match values.get(name) {
             None => self.nameless.clone().map_or(Setting::Missing, Setting::Unreadable),
             Some(Err(why)) => Setting::Unreadable(why.clone()),
-            Some(Ok(value)) if value.trim_start().starts_with('{') => of_engine(value, data_engine),
-            Some(Ok(value)) => Setting::Is(value.trim().to_owned()),
+            Some(Ok(value)) if value.trim_start().starts_with('{') => value_for_engine(value, data_engine),
+            Some(Ok(value)) => Setting::Value(value.trim().to_owned()),
         }
     }
 
@@ -101,7 +101,7 @@ impl<'a> LonghornSettings<'a> {
     /// Why it cannot be told.
     pub fn number(&self, name: &str, data_engine: &str, default: i64) -> Result<i64, String> {
         match self.get(name, data_engine) {
-            Setting::Is(value) => {
+            Setting::Value(value) => {
                 value.parse().map_err(|_| format!("setting {name} is `{value}`, which is no whole number"))
             }
             Setting::Missing => Ok(default),
@@ -114,20 +114,20 @@ impl<'a> LonghornSettings<'a> {
     /// # Errors
     /// Why it cannot be told: unreadable, or a word of a release that this version does not know.
     pub fn drain_policy(&self) -> Result<(DrainPolicy, String), String> {
-        let word = match self.get("node-drain-policy", "v1") {
-            Setting::Is(word) => word,
+        let policy_name = match self.get("node-drain-policy", "v1") {
+            Setting::Value(policy_name) => policy_name,
             // Before 1.5 there was a yes or no, whose default is what became this policy.
             Setting::Missing => "block-if-contains-last-replica".to_owned(),
             Setting::Unreadable(why) => return Err(why),
         };
-        let policy = match word.as_str() {
+        let policy = match policy_name.as_str() {
             "block-if-contains-last-replica" => DrainPolicy::BlockIfLast,
             "allow-if-replica-is-stopped" => DrainPolicy::AllowIfStopped,
             "block-for-eviction" | "block-for-eviction-if-contains-last-replica" => DrainPolicy::Evicts,
-            "always-allow" => DrainPolicy::Always,
+            "always-allow" => DrainPolicy::AlwaysAllow,
             other => return Err(format!("setting node-drain-policy is `{other}`, which is no known policy")),
         };
-        Ok((policy, word))
+        Ok((policy, policy_name))
     }
 }
 
@@ -136,13 +136,15 @@ fn is_nameless(bad: &Malformed) -> bool {
     bad.object.ends_with(" without a name")
 }
 
-fn of_engine(value: &str, data_engine: &str) -> Setting {
+fn value_for_engine(value: &str, data_engine: &str) -> Setting {
     let engine = if data_engine.is_empty() { "v1" } else { data_engine };
     let unreadable = || Setting::Unreadable(format!("`{value}` says nothing of data engine {engine}"));
     let Ok(serde_json::Value::Object(map)) = serde_json::from_str(value) else { return unreadable() };
     match map.get(engine) {
-        Some(serde_json::Value::String(text)) => Setting::Is(text.clone()),
-        Some(number @ (serde_json::Value::Number(_) | serde_json::Value::Bool(_))) => Setting::Is(number.to_string()),
+        Some(serde_json::Value::String(text)) => Setting::Value(text.clone()),
+        Some(number @ (serde_json::Value::Number(_) | serde_json::Value::Bool(_))) => {
+            Setting::Value(number.to_string())
+        }
         _ => unreadable(),
     }
 }

@@ -23,7 +23,7 @@ pub(crate) fn not_ready(node: &Node) -> Option<(String, Option<Timestamp>, Evide
 }
 
 /// Whether a node is known not to be Ready. Only that excuses what fails on it: a missing condition excuses nothing.
-pub(crate) fn is_away(node: &Node) -> bool {
+pub(crate) fn is_down(node: &Node) -> bool {
     node.condition("Ready").is_some_and(|ready| ready.status != TriState::True)
 }
 

@@ -2,14 +2,14 @@
 
 use std::collections::BTreeMap;
 
-use super::listing::{Listing, built_in, not_asked};
+use super::listing::{Listing, not_queried, read_built_in};
 use crate::api::{Document, Evidence, GateId, Moment, Reason, SourceId};
 use crate::facts::{Item, Listed, Maintenance, MirrorPod, Node, Observation, Pod};
 use crate::gates::{Draft, GateInput, Read};
 
 /// The objects of a list that every cluster can answer, see [`built_in`].
 pub(crate) fn required<'a, T>(draft: &mut Draft<'a>, source: SourceId, listed: &'a Listed<T>) -> Option<Vec<&'a T>> {
-    built_in(draft, source, listed).map(|listing| listing.items)
+    read_built_in(draft, source, listed).map(|listing| listing.items)
 }
 
 /// The same for the static pods in a pod list.
@@ -18,7 +18,7 @@ pub(crate) fn mirror_pods<'a>(
     source: SourceId,
     listed: &'a Listed<MirrorPod>,
 ) -> Option<Listing<'a, Pod>> {
-    let Listing { items, complete } = built_in(draft, source, listed)?;
+    let Listing { items, complete } = read_built_in(draft, source, listed)?;
     Some(Listing { items: items.into_iter().filter_map(|pod| pod.0.as_deref()).collect(), complete })
 }
 
@@ -31,7 +31,7 @@ pub(crate) fn required_value<'a, T>(
     match draft.observe(source, observation) {
         Read::Known(value) => Some(value),
         Read::Unreadable => None,
-        Read::Absent | Read::NotAsked => not_asked(draft, source),
+        Read::Absent | Read::NotQueried => not_queried(draft, source),
     }
 }
 
@@ -46,8 +46,8 @@ pub(crate) fn installed<'a, T>(
         Read::Known(items) => Some(items),
         Read::Absent => Some(Vec::new()),
         Read::Unreadable => None,
-        Read::NotAsked if may_be_a_dump(input) => Some(Vec::new()),
-        Read::NotAsked => not_asked(draft, source),
+        Read::NotQueried if may_be_a_dump(input) => Some(Vec::new()),
+        Read::NotQueried => not_queried(draft, source),
     }
 }
 

@@ -19,7 +19,7 @@ pub(crate) fn required<'a, T>(
             Some(List { items, complete })
         }
         Read::Unreadable => None,
-        Read::Absent | Read::NotAsked => {
+        Read::Absent | Read::NotQueried => {
             draft.unknown(
                 Reason::ObservationFailed,
                 format!("nothing is known of {source}, although {because}"),
@@ -84,7 +84,7 @@ impl<'a> NodeIndex<'a> {
 
 /// Whether the run's baseline has this very piece of evidence: it was so at the start, and was waived by a person or
 /// by a policy. At settle only "no worse than then" is asked.
-pub(crate) fn known_at_start(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
+pub(crate) fn is_in_baseline(input: &GateInput<'_>, gate: GateId, evidence: &Evidence) -> bool {
     input.moment == Moment::Settle
         && input.run.is_some_and(|run| {
             let mut findings = run.baseline.iter().filter(|finding| finding.gate == gate);

@@ -20,7 +20,7 @@ fn run() -> RunContext {
 }
 
 /// `worker2`, cordoned for run `u-1` by maint.
-fn ours() -> Value {
+fn cordoned_by_maint() -> Value {
     let mut document = node("worker2");
     document["spec"]["unschedulable"] = json!(true);
     document["metadata"]["annotations"] = json!({"maint.dev/owner": r#"{"maintenance":"u-1","term":3}"#});
@@ -30,7 +30,7 @@ fn ours() -> Value {
 }
 
 fn set_by(manager: &str) -> Value {
-    let mut document = ours();
+    let mut document = cordoned_by_maint();
     document["metadata"]["managedFields"][0]["manager"] = json!(manager);
     document
 }
@@ -40,8 +40,8 @@ fn target(case: &mut Case, document: Value) {
     case.facts.nodes = known(&[node("worker1"), document, node("worker3")]);
 }
 
-fn bent(mut document: Value, bend: impl FnOnce(&mut Value)) -> Value {
-    bend(&mut document);
+fn mutated(mut document: Value, mutate: impl FnOnce(&mut Value)) -> Value {
+    mutate(&mut document);
     document
 }
 
@@ -49,10 +49,10 @@ type Row = (&'static str, fn(&mut Case), Status, Reason, &'static str);
 
 fn check(moment: Moment, rows: &[Row]) {
     assert!(GATE.moments.contains(&moment));
-    for (row, bend, status, reason, message) in rows {
+    for (row, mutate, status, reason, message) in rows {
         let mut case = Case { moment, run: (moment != Moment::Start).then(run), ..Case::default() };
-        bend(&mut case);
-        let finding = case.ask(&GATE);
+        mutate(&mut case);
+        let finding = case.evaluate(&GATE);
         assert_eq!((finding.status, finding.reason), (*status, *reason), "{row}: {finding:?}");
         assert!(finding.message.contains(message), "{row}: {}", finding.message);
     }
@@ -84,14 +84,14 @@ fn start() {
         ),
         (
             "not Ready",
-            |c| target(c, bent(node("worker2"), |n| n["status"]["conditions"][0]["status"] = json!("False"))),
+            |c| target(c, mutated(node("worker2"), |n| n["status"]["conditions"][0]["status"] = json!("False"))),
             Block,
             TargetNotReady,
             "node worker2 is not Ready: False (KubeletReady), since 2026-11-29T01:00:00Z",
         ),
         (
             "Ready is Unknown",
-            |c| target(c, bent(node("worker2"), |n| n["status"]["conditions"][0]["status"] = json!("Unknown"))),
+            |c| target(c, mutated(node("worker2"), |n| n["status"]["conditions"][0]["status"] = json!("Unknown"))),
             Block,
             TargetNotReady,
             "node worker2 is not Ready: Unknown",
@@ -101,7 +101,7 @@ fn start() {
             |c| {
                 target(
                     c,
-                    bent(set_by("kubectl-cordon"), |n| {
+                    mutated(set_by("kubectl-cordon"), |n| {
                         n["metadata"].as_object_mut().expect("an object").remove("annotations");
                     }),
                 );
@@ -114,7 +114,7 @@ fn start() {
             "the same for a manual run",
             |c| {
                 c.trigger = Trigger::Manual;
-                target(c, bent(node("worker2"), |n| n["spec"]["unschedulable"] = json!(true)));
+                target(c, mutated(node("worker2"), |n| n["spec"]["unschedulable"] = json!(true)));
             },
             Warn,
             TargetCordonedByOther,
@@ -129,14 +129,14 @@ fn start() {
         ),
         (
             "our manager, no annotation",
-            |c| target(c, bent(ours(), |n| n["metadata"]["annotations"] = json!({}))),
+            |c| target(c, mutated(cordoned_by_maint(), |n| n["metadata"]["annotations"] = json!({}))),
             Block,
             TargetCordonedByOther,
             "is cordoned, and not by maint (set by maint)",
         ),
         (
             "another run of ours",
-            |c| target(c, ours()),
+            |c| target(c, cordoned_by_maint()),
             Block,
             TargetCordonedByOther,
             "cordoned by another run of maint (uid u-1)",
@@ -145,7 +145,7 @@ fn start() {
             "this very run",
             |c| {
                 c.run = Some(run());
-                target(c, ours());
+                target(c, cordoned_by_maint());
             },
             Pass,
             Reason::Passed,
@@ -155,7 +155,7 @@ fn start() {
             "cordoned by the taint only",
             |c| {
                 let taint = json!([{"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}]);
-                target(c, bent(node("worker2"), |n| n["spec"]["taints"] = taint));
+                target(c, mutated(node("worker2"), |n| n["spec"]["taints"] = taint));
             },
             Block,
             TargetCordonedByOther,
@@ -165,7 +165,7 @@ fn start() {
             "about to be deleted",
             |c| {
                 let taint = json!([{"key": "ToBeDeletedByClusterAutoscaler", "effect": "NoSchedule"}]);
-                target(c, bent(node("worker2"), |n| n["spec"]["taints"] = taint));
+                target(c, mutated(node("worker2"), |n| n["spec"]["taints"] = taint));
             },
             Block,
             TargetCordonedByOther,
@@ -173,21 +173,23 @@ fn start() {
         ),
         (
             "an unreadable owner, cordoned or not",
-            |c| target(c, bent(node("worker2"), |n| n["metadata"]["annotations"] = json!({"maint.dev/owner": "me"}))),
+            |c| {
+                target(c, mutated(node("worker2"), |n| n["metadata"]["annotations"] = json!({"maint.dev/owner": "me"})))
+            },
             Unknown,
             Reason::ObservationMalformed,
             "Node worker2: metadata.annotations[maint.dev/owner] is no readable owner document",
         ),
         (
             "an owner that is left over",
-            |c| target(c, bent(ours(), |n| n["spec"] = json!({}))),
+            |c| target(c, mutated(cordoned_by_maint(), |n| n["spec"] = json!({}))),
             Pass,
             Reason::Passed,
             "nobody else",
         ),
         (
             "there, and cannot be read",
-            |c| target(c, bent(node("worker2"), |n| n["status"]["nodeInfo"] = json!({}))),
+            |c| target(c, mutated(node("worker2"), |n| n["status"]["nodeInfo"] = json!({}))),
             Unknown,
             Reason::ObservationMalformed,
             "Node worker2: status.nodeInfo.bootID is missing",
@@ -214,10 +216,16 @@ fn start() {
 fn cordoned_and_handover() {
     use {Reason::CordonRemoved, Status::Block, Status::Unknown};
     let rows: [Row; 9] = [
-        ("ours", |c| target(c, ours()), Status::Pass, Reason::Passed, "node worker2 is still cordoned for this run"),
+        (
+            "ours",
+            |c| target(c, cordoned_by_maint()),
+            Status::Pass,
+            Reason::Passed,
+            "node worker2 is still cordoned for this run",
+        ),
         (
             "B77: somebody uncordoned it",
-            |c| target(c, bent(ours(), |n| n["spec"] = json!({}))),
+            |c| target(c, mutated(cordoned_by_maint(), |n| n["spec"] = json!({}))),
             Block,
             CordonRemoved,
             "somebody uncordoned node worker2 while this run was at work",
@@ -226,7 +234,7 @@ fn cordoned_and_handover() {
             "only the taint is left: the scheduler's field is what counts",
             |c| {
                 let taint = json!([{"key": "node.kubernetes.io/unschedulable", "effect": "NoSchedule"}]);
-                target(c, bent(ours(), |n| n["spec"] = json!({"taints": taint})));
+                target(c, mutated(cordoned_by_maint(), |n| n["spec"] = json!({"taints": taint})));
             },
             Block,
             CordonRemoved,
@@ -234,7 +242,7 @@ fn cordoned_and_handover() {
         ),
         (
             "the owner annotation is gone",
-            |c| target(c, bent(ours(), |n| n["metadata"]["annotations"] = json!({}))),
+            |c| target(c, mutated(cordoned_by_maint(), |n| n["metadata"]["annotations"] = json!({}))),
             Block,
             CordonRemoved,
             "no longer for this run: the owner annotation is missing",
@@ -260,7 +268,7 @@ fn cordoned_and_handover() {
             "the person lifts it while a manual run is at work",
             |c| {
                 c.run = Some(RunContext { was_unschedulable: true, ..run() });
-                target(c, bent(set_by("kubectl-cordon"), |n| n["spec"] = json!({})));
+                target(c, mutated(set_by("kubectl-cordon"), |n| n["spec"] = json!({})));
             },
             Block,
             CordonRemoved,
@@ -268,7 +276,12 @@ fn cordoned_and_handover() {
         ),
         (
             "an unreadable owner",
-            |c| target(c, bent(ours(), |n| n["metadata"]["annotations"]["maint.dev/owner"] = json!("{}"))),
+            |c| {
+                target(
+                    c,
+                    mutated(cordoned_by_maint(), |n| n["metadata"]["annotations"]["maint.dev/owner"] = json!("{}")),
+                )
+            },
             Unknown,
             Reason::ObservationMalformed,
             "is no readable owner document: missing field `maintenance`",
@@ -289,8 +302,8 @@ fn cordoned_and_handover() {
 fn handover_of_another_run() {
     let mut case = Case { moment: Moment::Handover, run: Some(run()), ..Case::default() };
     case.run = Some(RunContext { maintenance_uid: "u-2".into(), ..run() });
-    target(&mut case, ours());
-    let finding = case.ask(&GATE);
+    target(&mut case, cordoned_by_maint());
+    let finding = case.evaluate(&GATE);
     assert_eq!((finding.status, finding.reason), (Status::Block, Reason::CordonRemoved));
     assert_eq!(
         finding.message,
@@ -317,14 +330,14 @@ fn verify() {
         ("gone", |c| c.target = "worker4".into(), Block, TargetNotFound, "there is no node worker4"),
         (
             "B78: not Ready",
-            |c| target(c, bent(ours(), |n| n["status"]["conditions"][0]["status"] = json!("False"))),
+            |c| target(c, mutated(cordoned_by_maint(), |n| n["status"]["conditions"][0]["status"] = json!("False"))),
             Block,
             TargetNotReady,
             "node worker2 is not Ready: False",
         ),
         (
             "the same boot",
-            |c| target(c, bent(ours(), |n| n["status"]["nodeInfo"]["bootID"] = json!("boot-before"))),
+            |c| target(c, mutated(cordoned_by_maint(), |n| n["status"]["nodeInfo"]["bootID"] = json!("boot-before"))),
             Block,
             NodeDidNotReboot,
             "node worker2 did not reboot: its boot ID is still boot-before",
@@ -333,7 +346,7 @@ fn verify() {
             "the same boot, and none was wanted",
             |c| {
                 c.scope = Scope::find(&c.settings, "service-restart").expect("built in");
-                target(c, bent(ours(), |n| n["status"]["nodeInfo"]["bootID"] = json!("boot-before")));
+                target(c, mutated(cordoned_by_maint(), |n| n["status"]["nodeInfo"]["bootID"] = json!("boot-before")));
             },
             Pass,
             Reason::Passed,
@@ -355,7 +368,7 @@ fn verify() {
         ),
         (
             "an empty boot ID",
-            |c| target(c, bent(ours(), |n| n["status"]["nodeInfo"]["bootID"] = json!(""))),
+            |c| target(c, mutated(cordoned_by_maint(), |n| n["status"]["nodeInfo"]["bootID"] = json!(""))),
             Unknown,
             NodeDidNotReboot,
             "its boot ID is empty",
@@ -395,41 +408,41 @@ fn verify() {
 }
 
 #[test]
-fn no_missing_or_odd_field_makes_a_block_fine() {
-    let ask = |moment: Moment| {
+fn corrupt_fields_never_unblock() {
+    let evaluate = |moment: Moment| {
         move |document: &Value| {
             let mut case = Case { moment, run: (moment != Moment::Start).then(run), ..Case::default() };
             target(&mut case, document.clone());
-            case.ask(&GATE)
+            case.evaluate(&GATE)
         }
     };
-    let unready = bent(node("worker2"), |n| n["status"]["conditions"][0]["status"] = json!("False"));
-    mutation::check(&unready, &[], ask(Moment::Start));
-    mutation::check(&unready, &[], ask(Moment::Verify));
+    let unready = mutated(node("worker2"), |n| n["status"]["conditions"][0]["status"] = json!("False"));
+    mutation::check(&unready, &[], evaluate(Moment::Start));
+    mutation::check(&unready, &[], evaluate(Moment::Verify));
     // A field that is not there or null means false to Kubernetes: not cordoned.
     mutation::check(
         &set_by("kubectl-cordon"),
         &["/spec/unschedulable deleted", "/spec/unschedulable nulled"],
-        ask(Moment::Start),
+        evaluate(Moment::Start),
     );
-    mutation::check(&set_by("kubectl-cordon"), &[], ask(Moment::Handover));
-    let same_boot = bent(ours(), |n| n["status"]["nodeInfo"]["bootID"] = json!("boot-before"));
-    mutation::check(&same_boot, &[], ask(Moment::Verify));
+    mutation::check(&set_by("kubectl-cordon"), &[], evaluate(Moment::Handover));
+    let same_boot = mutated(cordoned_by_maint(), |n| n["status"]["nodeInfo"]["bootID"] = json!("boot-before"));
+    mutation::check(&same_boot, &[], evaluate(Moment::Verify));
 }
 
 #[test]
-fn of_what_proves_our_cordon_nothing_can_be_missing() {
+fn cordon_ownership_requires_every_marker() {
     // Here the fixture is fine, and every bend at the marks of the cordon must stop the hand-over.
-    for (what, document) in mutation::mutations(&ours()) {
+    for (what, document) in mutation::mutations(&cordoned_by_maint()) {
         let mark = ["/spec", "/metadata/annotations", "/metadata/managedFields"].iter().any(|at| what.starts_with(at));
         if !mark || what.contains("/operation") {
             continue;
         }
         let mut case = Case { moment: Moment::Handover, run: Some(run()), ..Case::default() };
         target(&mut case, document);
-        let finding = case.ask(&GATE);
+        let finding = case.evaluate(&GATE);
         assert!(
-            finding.stops() || what.starts_with("/metadata/managedFields/0/fieldsV1/f:spec/f:unschedulable/"),
+            finding.blocks() || what.starts_with("/metadata/managedFields/0/fieldsV1/f:spec/f:unschedulable/"),
             "{what}"
         );
     }

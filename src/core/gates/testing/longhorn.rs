@@ -12,7 +12,7 @@ fn longhorn(kind: &str, name: &str, spec: &Value, status: &Value) -> Value {
     })
 }
 
-fn good(kind: &str) -> Value {
+fn true_condition(kind: &str) -> Value {
     json!({"type": kind, "status": "True", "reason": "", "message": "", "lastProbeTime": "", "lastTransitionTime": ago(86_400)})
 }
 
@@ -28,9 +28,9 @@ pub(crate) fn longhorn_node(name: &str) -> Value {
             }},
         }),
         &json!({
-            "autoEvicting": false, "conditions": [good("Ready"), good("Schedulable"), good("MountPropagation")],
+            "autoEvicting": false, "conditions": [true_condition("Ready"), true_condition("Schedulable"), true_condition("MountPropagation")],
             "diskStatus": {"default": {
-                "diskUUID": format!("disk-{name}"), "conditions": [good("Ready"), good("Schedulable")],
+                "diskUUID": format!("disk-{name}"), "conditions": [true_condition("Ready"), true_condition("Schedulable")],
             }},
         }),
     )

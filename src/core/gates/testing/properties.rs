@@ -34,7 +34,7 @@ fn change(facts: &mut Facts, source: SourceId, by: &impl Change) {
         SourceId::ApiServers => by.probe(&mut facts.api_servers),
         SourceId::Matrix => by.probe(&mut facts.matrix),
         SourceId::CustomAtStart | SourceId::CustomAtHandover | SourceId::CustomAtVerify | SourceId::CustomAtSettle => {
-            facts.custom.values_mut().for_each(|answer| by.probe(answer));
+            facts.custom.values_mut().for_each(|result| by.probe(result));
         }
         _ if facts::spec_of(source).is_some() => facts.visit_lists(&mut OneList(source, by)),
         _ => unreachable!("{source} is not a list and needs its own arm"),
@@ -68,9 +68,9 @@ impl Change for Age {
 }
 
 /// One more object that could not be understood. What is not there has none.
-struct Spoil;
+struct AddMalformed;
 
-impl Change for Spoil {
+impl Change for AddMalformed {
     fn list<T>(&self, listed: &mut Listed<T>) {
         if let Observation::Known { value, .. } = listed {
             let object = "Object without a name".to_owned();
@@ -115,7 +115,7 @@ fn read_by(gate: &GateSpec, case: &mut Case) -> Vec<SourceId> {
     for source in SourceId::ALL {
         let before = case.facts.clone();
         change(&mut case.facts, *source, &Age(1));
-        if case.ask(gate).observed_at == Some(now() - SignedDuration::from_secs(1)) {
+        if case.evaluate(gate).observed_at == Some(now() - SignedDuration::from_secs(1)) {
             found.push(*source);
         }
         case.facts = before;
@@ -124,11 +124,11 @@ fn read_by(gate: &GateSpec, case: &mut Case) -> Vec<SourceId> {
 }
 
 #[test]
-fn the_healthy_cluster_stops_no_gate_at_the_start() {
+fn healthy_cluster_passes_at_the_start() {
     for (row, gate, case) in cases() {
         if case.moment == Moment::Start {
-            let finding = case.ask(gate);
-            assert!(!finding.stops(), "{row}: {} {}: {}", finding.status, finding.reason, finding.message);
+            let finding = case.evaluate(gate);
+            assert!(!finding.blocks(), "{row}: {} {}: {}", finding.status, finding.reason, finding.message);
         }
     }
 }
@@ -146,14 +146,14 @@ fn only_declared_sources_are_read() {
 }
 
 #[test]
-fn what_was_not_read_never_passes() {
+fn unreadable_source_never_passes() {
     for (row, gate, mut case) in cases() {
         for source in read_by(gate, &mut case) {
             let before = case.facts.clone();
             for kind in FailureKind::ALL {
                 change(&mut case.facts, source, &Fail(*kind));
-                let finding = case.ask(gate);
-                assert!(finding.stops(), "{row}: {source} {kind}: {} {}", finding.status, finding.message);
+                let finding = case.evaluate(gate);
+                assert!(finding.blocks(), "{row}: {source} {kind}: {} {}", finding.status, finding.message);
             }
             case.facts = before;
         }
@@ -161,18 +161,18 @@ fn what_was_not_read_never_passes() {
 }
 
 #[test]
-fn what_is_old_or_malformed_never_passes() {
+fn stale_or_malformed_source_never_passes() {
     for (row, gate, mut case) in cases() {
         for source in read_by(gate, &mut case) {
             let before = case.facts.clone();
             change(&mut case.facts, source, &Age(3_600));
-            let finding = case.ask(gate);
-            assert!(finding.stops(), "{row}: {source} of an hour ago: {} {}", finding.status, finding.message);
+            let finding = case.evaluate(gate);
+            assert!(finding.blocks(), "{row}: {source} of an hour ago: {} {}", finding.status, finding.message);
             case.facts = before.clone();
-            change(&mut case.facts, source, &Spoil);
-            if case.facts.spoilt(source, &before) {
-                let finding = case.ask(gate);
-                assert!(finding.stops(), "{row}: {source} malformed: {} {}", finding.status, finding.message);
+            change(&mut case.facts, source, &AddMalformed);
+            if case.facts.has_more_items(source, &before) {
+                let finding = case.evaluate(gate);
+                assert!(finding.blocks(), "{row}: {source} malformed: {} {}", finding.status, finding.message);
             }
             case.facts = before;
         }
@@ -181,7 +181,7 @@ fn what_is_old_or_malformed_never_passes() {
 
 impl Facts {
     /// Whether a change to a source left a trace: lists that are absent have no items to spoil.
-    fn spoilt(&self, source: SourceId, before: &Self) -> bool {
+    fn has_more_items(&self, source: SourceId, before: &Self) -> bool {
         struct Count(std::cell::Cell<usize>);
         impl Change for Count {
             fn list<T>(&self, listed: &mut Listed<T>) {
@@ -199,10 +199,10 @@ impl Facts {
 }
 
 #[test]
-fn what_a_moment_needs_is_what_its_gates_declare() {
+fn moment_sources_include_declared_sources() {
     let settings = Settings::default();
     for (row, gate, case) in cases() {
-        if !gate.asks_at(case.moment, &settings) || gate.policy(&settings) == Policy::Off {
+        if !gate.applies_at(case.moment, &settings) || gate.policy(&settings) == Policy::Off {
             // The configuration says when, or whether: its own table shows what is read then.
             continue;
         }
@@ -233,10 +233,10 @@ proptest! {
         for source in &failing {
             change(&mut case.facts, *source, &Fail(kind));
         }
-        let finding = case.ask(gate);
-        prop_assert_eq!(&finding, &case.ask(gate));
+        let finding = case.evaluate(gate);
+        prop_assert_eq!(&finding, &case.evaluate(gate));
         if failing.iter().any(|source| read.contains(source)) {
-            prop_assert!(finding.stops(), "{} {}: {}", gate.id, finding.status, finding.message);
+            prop_assert!(finding.blocks(), "{} {}: {}", gate.id, finding.status, finding.message);
         }
     }
 }

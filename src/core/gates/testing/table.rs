@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{Case, World, now, sentence, survivors};
+use super::{Case, World, main_message, now, survivors};
 use crate::api::{Finding, Reason, Status};
 use crate::facts::{FailureKind, Observation};
 use crate::gates::GateSpec;
@@ -57,13 +57,13 @@ impl Table {
 
     /// Like [`Self::check`], but the finding's [`sentence`] must equal the row's message.
     pub(crate) fn check_exact<'r, R: AnyRow>(&self, rows: impl IntoIterator<Item = &'r R>) {
-        self.check_with(rows, |finding, message| sentence(finding) == message);
+        self.check_with(rows, |finding, message| main_message(finding) == message);
     }
 
     fn check_with<'r, R: AnyRow>(&self, rows: impl IntoIterator<Item = &'r R>, matches: fn(&Finding, &str) -> bool) {
         for row in rows {
             let (_, (name, _, _, status, reason, message)) = row.split(self.1);
-            let finding = self.case(row).ask(self.0);
+            let finding = self.case(row).evaluate(self.0);
             assert_eq!((finding.status, finding.reason), (status, reason), "{name}: {finding:?}");
             assert!(matches(&finding, message), "{name}: expected `{message}`, found `{}`", finding.message);
         }

@@ -53,7 +53,7 @@ fn upgrade_job() -> Value {
 }
 
 /// Both controllers, at rest.
-fn at_rest() -> World {
+fn idle() -> World {
     let mut world = World::healthy();
     *world.of(SourceId::UpgradePlans) = vec![plan("server"), plan("agent")];
     *world.of(SourceId::Jobs) = vec![helm_job(), upgrade_job()];
@@ -85,7 +85,7 @@ fn handover(case: &mut Case) {
     case.run = Some(RunContext::default());
 }
 
-const TABLE: Table = Table(&GATE, at_rest);
+const TABLE: Table = Table(&GATE, idle);
 
 const HEALTHY: &[Row] = &[
     (
@@ -199,7 +199,7 @@ const HEALTHY: &[Row] = &[
     ),
 ];
 
-const SICK: &[Row] = &[
+const UNHEALTHY: &[Row] = &[
     (
         "B81: a plan is at work on another node",
         |w| applying(w, &["worker3"]),
@@ -326,15 +326,15 @@ const UNKNOWN: &[Row] = &[
 ];
 
 #[test]
-fn plans_and_jobs_are_judged_by_what_is_at_work() {
-    TABLE.check(HEALTHY.iter().chain(SICK).chain(UNKNOWN));
+fn blocks_on_active_plans_and_jobs() {
+    TABLE.check(HEALTHY.iter().chain(UNHEALTHY).chain(UNKNOWN));
 }
 
 #[test]
-fn it_is_told_since_when() {
+fn reports_the_start_time() {
     let since = |row: &str| {
-        let row = SICK.iter().find(|one| one.0 == row).expect("a row");
-        TABLE.case(row).ask(&GATE).since.map(|since| now().duration_since(since).as_secs())
+        let row = UNHEALTHY.iter().find(|one| one.0 == row).expect("a row");
+        TABLE.case(row).evaluate(&GATE).since.map(|since| now().duration_since(since).as_secs())
     };
     assert_eq!(since("B81: a plan is at work on another node"), Some(300), "of condition Complete");
     assert_eq!(since("a chart is being installed"), Some(600), "of the Job's start");
@@ -350,36 +350,36 @@ const ALLOWED: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn no_gap_makes_an_upgrade_at_work_fine() {
-    assert_exactly_allowed(&TABLE.survivors(SICK), ALLOWED);
+fn corrupt_fields_never_unblock() {
+    assert_exactly_allowed(&TABLE.survivors(UNHEALTHY), ALLOWED);
 }
 
 #[test]
-fn what_was_not_read_is_unknown() {
+fn unreadable_source_is_unknown() {
     for kind in FailureKind::ALL {
-        let mut case = at_rest().case();
+        let mut case = idle().case();
         case.facts.upgrade_plans = failed(*kind);
-        assert_eq!(case.ask(&GATE).status, Status::Unknown, "plans {kind}");
-        let mut case = at_rest().case();
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "plans {kind}");
+        let mut case = idle().case();
         case.facts.jobs = failed(*kind);
-        assert_eq!(case.ask(&GATE).status, Status::Unknown, "jobs {kind}");
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "jobs {kind}");
     }
     // A chart at work is told although nothing is known of plans, and blocks.
-    let mut world = at_rest();
+    let mut world = idle();
     run(&mut world, "helm-install-traefik");
     let mut case = world.case();
     case.facts.upgrade_plans = failed(FailureKind::Forbidden);
-    assert_eq!(case.ask(&GATE).reason, Reason::HelmJobRunning);
+    assert_eq!(case.evaluate(&GATE).reason, Reason::HelmJobRunning);
 }
 
 #[test]
-fn only_a_look_before_any_run_may_not_have_asked() {
-    let mut case = at_rest().case();
+fn plans_are_optional_only_outside_a_run() {
+    let mut case = idle().case();
     case.facts.upgrade_plans = Observation::NotAsked;
-    assert_eq!(case.ask(&GATE).status, Status::NotApplicable);
+    assert_eq!(case.evaluate(&GATE).status, Status::NotApplicable);
     handover(&mut case);
-    assert_eq!((case.ask(&GATE).status, case.ask(&GATE).reason), (Status::Unknown, Reason::NotAsked));
-    let mut case = at_rest().case();
+    assert_eq!((case.evaluate(&GATE).status, case.evaluate(&GATE).reason), (Status::Unknown, Reason::NotAsked));
+    let mut case = idle().case();
     case.facts.jobs = Observation::Absent { at: now() };
-    assert_eq!(case.ask(&GATE).status, Status::Unknown, "Jobs are built in");
+    assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "Jobs are built in");
 }

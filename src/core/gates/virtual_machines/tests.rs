@@ -80,10 +80,10 @@ const TABLE: Table = Table(&GATE, kubevirt);
 const PASS: Status = Status::Pass;
 const WARN: Status = Status::Warn;
 const BLOCK: Status = Status::Block;
-const MOVES: &str = "all 1 virtual machines on worker2 can move";
+const CAN_MIGRATE: &str = "all 1 virtual machines on worker2 can move";
 
 const HEALTHY: &[Row] = &[
-    ("it can move", |_| {}, start, PASS, Reason::Passed, MOVES),
+    ("it can move", |_| {}, start, PASS, Reason::Passed, CAN_MIGRATE),
     (
         "it was moved before",
         |w| {
@@ -94,7 +94,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        MOVES,
+        CAN_MIGRATE,
     ),
     (
         "a migration failed before",
@@ -106,7 +106,7 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        MOVES,
+        CAN_MIGRATE,
     ),
     (
         "another machine is being moved elsewhere",
@@ -116,11 +116,18 @@ const HEALTHY: &[Row] = &[
         start,
         PASS,
         Reason::Passed,
-        MOVES,
+        CAN_MIGRATE,
     ),
-    ("LiveMigrateIfPossible, and it is", |w| strategy(w, "LiveMigrateIfPossible"), start, PASS, Reason::Passed, MOVES),
-    ("the cluster says LiveMigrate", |w| default_strategy(w, "LiveMigrate"), start, PASS, Reason::Passed, MOVES),
-    ("one node is enough to take it", |w| label(w, "worker1", "false"), start, PASS, Reason::Passed, MOVES),
+    (
+        "LiveMigrateIfPossible, and it is",
+        |w| strategy(w, "LiveMigrateIfPossible"),
+        start,
+        PASS,
+        Reason::Passed,
+        CAN_MIGRATE,
+    ),
+    ("the cluster says LiveMigrate", |w| default_strategy(w, "LiveMigrate"), start, PASS, Reason::Passed, CAN_MIGRATE),
+    ("one node is enough to take it", |w| label(w, "worker1", "false"), start, PASS, Reason::Passed, CAN_MIGRATE),
     (
         "none on the target",
         |w| web(w)["status"]["nodeName"] = json!("worker3"),
@@ -173,7 +180,7 @@ const HEALTHY: &[Row] = &[
     ),
 ];
 
-const SICK: &[Row] = &[
+const UNHEALTHY: &[Row] = &[
     (
         "it should move and cannot",
         cannot_migrate,
@@ -331,19 +338,19 @@ const SICK: &[Row] = &[
     ),
 ];
 
-fn world(bend: fn(&mut World)) -> World {
+fn world(mutate: fn(&mut World)) -> World {
     let mut world = kubevirt();
-    bend(&mut world);
+    mutate(&mut world);
     world
 }
 
 #[test]
-fn machines_move_stop_or_are_waited_for() {
-    TABLE.check(HEALTHY.iter().chain(SICK));
+fn evaluates_virtual_machines() {
+    TABLE.check(HEALTHY.iter().chain(UNHEALTHY));
     for reason in GATE.reasons {
-        assert!(SICK.iter().any(|row| row.4 == *reason), "{reason}");
+        assert!(UNHEALTHY.iter().any(|row| row.4 == *reason), "{reason}");
     }
-    let absent = World::healthy().case().ask(&GATE);
+    let absent = World::healthy().case().evaluate(&GATE);
     assert_eq!((absent.status, absent.reason), (Status::NotApplicable, Reason::NotInstalled));
 }
 
@@ -366,14 +373,14 @@ const ALLOWED: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn no_gap_makes_a_blocking_cluster_fine() {
-    assert_exactly_allowed(&TABLE.survivors(SICK.iter().filter(|row| row.3 == BLOCK)), ALLOWED);
+fn corrupt_fields_never_unblock() {
+    assert_exactly_allowed(&TABLE.survivors(UNHEALTHY.iter().filter(|row| row.3 == BLOCK)), ALLOWED);
 }
 
 #[test]
-fn what_is_installed_and_cannot_be_read_is_unknown() {
-    type Bend = fn(&mut Case, FailureKind);
-    const ROWS: &[(&str, Bend)] = &[
+fn unreadable_source_is_unknown() {
+    type Mutation = fn(&mut Case, FailureKind);
+    const ROWS: &[(&str, Mutation)] = &[
         ("machines", |c, kind| c.facts.virtual_machine_instances = failed(kind)),
         ("migrations", |c, kind| c.facts.virtual_machine_migrations = failed(kind)),
         ("kubevirts", |c, kind| c.facts.kubevirts = failed(kind)),
@@ -381,12 +388,12 @@ fn what_is_installed_and_cannot_be_read_is_unknown() {
         ("no migrations", |c, _| c.facts.virtual_machine_migrations = Observation::Absent { at: now() }),
         ("no kubevirts", |c, _| c.facts.kubevirts = Observation::Absent { at: now() }),
     ];
-    for (name, bend) in ROWS {
+    for (name, mutate) in ROWS {
         for kind in FailureKind::ALL {
             let mut case = world(|w| default_strategy(w, "LiveMigrate")).case();
-            assert_eq!(case.ask(&GATE).status, Status::Pass, "{name}");
-            bend(&mut case, *kind);
-            assert_eq!(case.ask(&GATE).status, Status::Unknown, "{name} {kind}");
+            assert_eq!(case.evaluate(&GATE).status, Status::Pass, "{name}");
+            mutate(&mut case, *kind);
+            assert_eq!(case.evaluate(&GATE).status, Status::Unknown, "{name} {kind}");
         }
     }
 }

@@ -31,7 +31,7 @@ fn run(case: Case, stop: Option<i64>) -> Case {
     let mut case = Case { moment: Moment::Cordoned, ..case.with_run() };
     if let (Some(run), Some(stop)) = (&mut case.run, stop) {
         let at = Some(now() + SignedDuration::from_secs(stop));
-        run.hard_stop = Some(HardStop { opening: "nightly-2026-11-29".to_owned(), at });
+        run.hard_stop = Some(HardStop { occurrence: "nightly-2026-11-29".to_owned(), at });
     }
     case
 }
@@ -46,7 +46,7 @@ fn observe(mut case: Case) -> Case {
 }
 
 /// The nodes whose runs began in these openings.
-fn begun(mut case: Case, runs: &[(&str, &str)]) -> Case {
+fn with_runs(mut case: Case, runs: &[(&str, &str)]) -> Case {
     let record = |(index, (node, opening)): (usize, &(&str, &str))| {
         json!({
             "metadata": {"name": format!("r{index}")},
@@ -60,7 +60,7 @@ fn begun(mut case: Case, runs: &[(&str, &str)]) -> Case {
 }
 
 /// The same, and one of them says this besides.
-fn told_of(mut case: Case, node: &str, opening: &str, status: &Value) -> Case {
+fn with_run_status(mut case: Case, node: &str, opening: &str, status: &Value) -> Case {
     let mut record = json!({
         "metadata": {"name": "told"},
         "spec": {"nodeName": node},
@@ -98,7 +98,7 @@ fn limit(mut case: Case, nodes: u32) -> Case {
 }
 
 #[test]
-fn answers() {
+fn evaluates_windows() {
     use Reason::{
         ClockSkew, NoWindowConfigured, OutsideWindow, Passed, WindowFull, WindowStopped, WindowTooShort, WindowTried,
     };
@@ -154,23 +154,23 @@ fn answers() {
         // How many were begun.
         (
             "one was begun",
-            begun(case(OPEN), &[("worker1", here)]),
+            with_runs(case(OPEN), &[("worker1", here)]),
             Block,
             WindowFull,
             "1 of 1 nodes were begun in nightly-2026-11-29: worker1",
         ),
         (
             "in another opening",
-            begun(case(OPEN), &[("worker1", "nightly-2026-11-22")]),
+            with_runs(case(OPEN), &[("worker1", "nightly-2026-11-22")]),
             Pass,
             Passed,
             "window nightly is open",
         ),
-        ("two may", limit(begun(case(OPEN), &[("worker1", here)]), 2), Pass, Passed, "window nightly is open"),
-        ("one twice", limit(begun(case(OPEN), &[("worker1", here), ("worker1", here)]), 2), Pass, Passed, "window"),
+        ("two may", limit(with_runs(case(OPEN), &[("worker1", here)]), 2), Pass, Passed, "window nightly is open"),
+        ("one twice", limit(with_runs(case(OPEN), &[("worker1", here), ("worker1", here)]), 2), Pass, Passed, "window"),
         (
             "two did",
-            limit(begun(case(OPEN), &[("worker3", here), ("worker1", here)]), 2),
+            limit(with_runs(case(OPEN), &[("worker3", here), ("worker1", here)]), 2),
             Block,
             WindowFull,
             "2 of 2 nodes were begun in nightly-2026-11-29: worker1, worker3",
@@ -178,14 +178,14 @@ fn answers() {
         // What came of them.
         (
             "one failed",
-            told_of(case(OPEN), "worker1", here, &json!({"phase": "Failed", "outcome": "DrainDeadline"})),
+            with_run_status(case(OPEN), "worker1", here, &json!({"phase": "Failed", "outcome": "DrainDeadline"})),
             Block,
             WindowStopped,
             "Maintenance told of nightly-2026-11-29 on worker1 is or was Failed (DrainDeadline): nobody else starts in this window",
         ),
         (
             "one is held",
-            told_of(
+            with_run_status(
                 case(OPEN),
                 "worker1",
                 here,
@@ -197,28 +197,28 @@ fn answers() {
         ),
         (
             "one was held and went on by itself",
-            told_of(case(OPEN), "worker1", here, &json!({"heldAt": "2026-11-30T00:50:00Z"})),
+            with_run_status(case(OPEN), "worker1", here, &json!({"heldAt": "2026-11-30T00:50:00Z"})),
             Block,
             WindowStopped,
             "Maintenance told of nightly-2026-11-29 on worker1 is or was held for a while",
         ),
         (
             "one failed in another window",
-            told_of(case(OPEN), "worker1", "nightly-2026-11-22", &json!({"phase": "Failed"})),
+            with_run_status(case(OPEN), "worker1", "nightly-2026-11-22", &json!({"phase": "Failed"})),
             Pass,
             Passed,
             "window nightly is open",
         ),
         (
             "this node was tried and called off",
-            told_of(case(OPEN), "worker2", here, &json!({"phase": "Cancelled", "outcome": "Cancelled"})),
+            with_run_status(case(OPEN), "worker2", here, &json!({"phase": "Cancelled", "outcome": "Cancelled"})),
             Block,
             WindowTried,
             "Maintenance told of nightly-2026-11-29 ended without success (Cancelled): the next try is the next window",
         ),
         (
             "another node was called off",
-            told_of(case(OPEN), "worker1", here, &json!({"phase": "Cancelled", "outcome": "Cancelled"})),
+            with_run_status(case(OPEN), "worker1", here, &json!({"phase": "Cancelled", "outcome": "Cancelled"})),
             Pass,
             Passed,
             "window nightly is open",
@@ -254,7 +254,7 @@ fn answers() {
         ),
         (
             "no room is asked, nor others",
-            run(begun(case(SHORT), &[("worker1", "nightly-2026-11-30")]), Some(60)),
+            run(with_runs(case(SHORT), &[("worker1", "nightly-2026-11-30")]), Some(60)),
             Pass,
             Passed,
             "the hard stop",
@@ -311,38 +311,38 @@ fn answers() {
         ),
         ("a person's clock", manual(renewed(case(OPEN), [200, 200, 200])), NotApplicable, Passed, "a person asks"),
     ];
-    for (name, case, status, reason, says) in rows {
-        let finding = case.ask(&GATE);
+    for (name, case, status, reason, expected) in rows {
+        let finding = case.evaluate(&GATE);
         assert_eq!((finding.status, finding.reason), (status, reason), "{name}: {}", finding.message);
-        assert!(finding.message.starts_with(says), "{name}: {}", finding.message);
+        assert!(finding.message.starts_with(expected), "{name}: {}", finding.message);
     }
 }
 
 #[test]
-fn a_hard_stop_that_cannot_be_read_has_passed() {
+fn unreadable_hard_stop_blocks() {
     let mut case = run(case(OPEN), Some(60));
     case.run.as_mut().and_then(|run| run.hard_stop.as_mut()).expect("a stop").at = None;
-    let finding = case.ask(&GATE);
+    let finding = case.evaluate(&GATE);
     assert_eq!((finding.status, finding.reason), (Status::Block, Reason::OutsideWindow));
     assert_eq!(finding.message, "when the window nightly-2026-11-29 closes cannot be read from the record");
 }
 
 #[test]
 fn since_is_when_the_window_closed() {
-    let finding = case(OVER).ask(&GATE);
+    let finding = case(OVER).evaluate(&GATE);
     assert_eq!(finding.since, "2026-11-30T00:30:00Z".parse::<Timestamp>().ok());
 }
 
 #[test]
-fn a_window_that_is_full_does_not_empty_itself_because_a_record_is_odd() {
+fn corrupt_fields_never_unblock() {
     let record = json!({
         "metadata": {"name": "r"}, "spec": {"nodeName": "worker1"},
         "status": {"phase": "Failed", "window": {"opening": "nightly-2026-11-29"}},
     });
-    let ask = |record: &Value| {
+    let evaluate = |record: &Value| {
         let mut case = case(OPEN);
         case.facts.maintenances = known(std::slice::from_ref(record));
-        case.ask(&GATE)
+        case.evaluate(&GATE)
     };
     // Without the word the run began in no window: that is what a person's record looks like.
     let allowed = [
@@ -353,10 +353,10 @@ fn a_window_that_is_full_does_not_empty_itself_because_a_record_is_odd() {
         "/status/window/opening deleted",
         "/status/window/opening nulled",
     ];
-    super::super::testing::mutation::check(&record, &allowed, ask);
+    super::super::testing::mutation::check(&record, &allowed, evaluate);
 }
 
 #[test]
-fn the_fixture_of_a_world_is_open() {
-    assert_eq!(World::healthy().case().ask(&GATE).status, Status::Pass);
+fn default_fixture_has_an_open_window() {
+    assert_eq!(World::healthy().case().evaluate(&GATE).status, Status::Pass);
 }

@@ -11,7 +11,7 @@ use std::collections::BTreeMap;
 use crate::api::record::WorkloadRecord;
 use crate::api::{Evidence, GateId, Reason, SourceId};
 use crate::facts::{Metadata, Pod, ReplicaSet};
-use crate::gates::support::listing::built_in;
+use crate::gates::support::listing::read_built_in;
 use crate::gates::{Draft, GateInput};
 use crate::text::excerpt;
 
@@ -39,11 +39,11 @@ impl Workload<'_> {
         self.pods.iter().map(|pod| i64::from(counts(pod))).sum()
     }
 
-    fn why_short(&self) -> String {
+    fn shortfall_cause(&self) -> String {
         let failing = self.pods.iter().filter(|pod| !pod.is_ready());
-        match (self.create_failure, failing.min_by_key(|pod| (pod.is_finished(), pod.is_ending()))) {
+        match (self.create_failure, failing.min_by_key(|pod| (pod.is_finished(), pod.is_terminating()))) {
             (Some(message), _) => format!("its pods cannot be created ({})", excerpt(message)),
-            (None, Some(pod)) => format!("pod {}: {}", pod.metadata.name, pod.why_not_ready()),
+            (None, Some(pod)) => format!("pod {}: {}", pod.metadata.name, pod.not_ready_reason()),
             (None, None) => "its controller has created no replacement".to_owned(),
         }
     }
@@ -72,9 +72,10 @@ const fn desired(controller: &Metadata, replicas: i64) -> i64 {
 /// All workloads. None, with an unknown in the draft, if a list is incomplete.
 fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<Key<'a>, Workload<'a>>> {
     let facts = input.facts;
-    let pods = built_in(draft, SourceId::WorkloadPods, &facts.workload_pods).filter(|list| list.complete)?;
-    let replica_sets = built_in(draft, SourceId::ReplicaSets, &facts.replica_sets).filter(|list| list.complete)?;
-    let stateful_sets = built_in(draft, SourceId::StatefulSets, &facts.stateful_sets).filter(|list| list.complete)?;
+    let pods = read_built_in(draft, SourceId::WorkloadPods, &facts.workload_pods).filter(|list| list.complete)?;
+    let replica_sets = read_built_in(draft, SourceId::ReplicaSets, &facts.replica_sets).filter(|list| list.complete)?;
+    let stateful_sets =
+        read_built_in(draft, SourceId::StatefulSets, &facts.stateful_sets).filter(|list| list.complete)?;
     let mut workloads: BTreeMap<Key<'a>, Workload<'a>> = BTreeMap::new();
     let mut owners: BTreeMap<Key<'a>, Key<'a>> = BTreeMap::new();
     for set in replica_sets.items {
@@ -100,11 +101,11 @@ fn read<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) -> Option<BTreeMap<
 pub(crate) fn affected(input: &GateInput<'_>) -> Result<Vec<WorkloadRecord>, String> {
     let mut draft = Draft::new(GateId::Workloads, input);
     let is_affected = |pod: &&Pod| is_replaced(pod) && pod.is_ready() && pod.node_name.as_deref() == Some(input.target);
-    let workloads = match built_in(&mut draft, SourceId::TargetPods, &input.facts.target_pods) {
+    let workloads = match read_built_in(&mut draft, SourceId::TargetPods, &input.facts.target_pods) {
         Some(pods) if pods.items.iter().any(is_affected) => read(&mut draft, input),
         _ => None,
     };
-    if draft.stops() {
+    if draft.is_blocking() {
         return Err(draft.finish("").message);
     }
     let record = |((namespace, kind, name), workload): (Key<'_>, Workload<'_>)| WorkloadRecord {
@@ -133,7 +134,7 @@ pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
             continue;
         }
         let object = format!("{kind} {namespace}/{name}");
-        let message = format!("{object} has not recovered ({ready}/{expected} Ready): {}", workload.why_short());
+        let message = format!("{object} has not recovered ({ready}/{expected} Ready): {}", workload.shortfall_cause());
         let evidence = Evidence::new(object, "Ready pods", ready.to_string(), format!(">= {expected}"));
         // A node that was cordoned before the run stays cordoned, so a pod that needs it cannot come back.
         if run.was_unschedulable && ready + workload.count(|pod| pod.unschedulable().is_some()) >= expected {

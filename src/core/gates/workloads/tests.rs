@@ -44,7 +44,7 @@ fn check(rows: &[Row]) {
     Table(&GATE, world).check(rows);
 }
 
-fn same(_: &mut World) {}
+fn unchanged(_: &mut World) {}
 fn start(_: &mut Case) {}
 fn handover(case: &mut Case) {
     at(case, Moment::Handover);
@@ -54,9 +54,9 @@ fn verify(case: &mut Case) {
 }
 
 #[test]
-fn nothing_is_lost() {
+fn blocks_when_a_pod_would_be_lost() {
     check(&[
-        ("a Deployment's pod", same, start, Status::Pass, Reason::Passed, "no pod of worker2 would be lost"),
+        ("a Deployment's pod", unchanged, start, Status::Pass, Reason::Passed, "no pod of worker2 would be lost"),
         (
             "bare",
             bare,
@@ -135,9 +135,16 @@ fn nothing_is_lost() {
 }
 
 #[test]
-fn nothing_is_left_at_the_handover() {
+fn blocks_handover_while_pods_remain() {
     check(&[
-        ("one is left", same, handover, Status::Block, Reason::PodsRemaining, "pod shop/web-a is still on worker2"),
+        (
+            "one is left",
+            unchanged,
+            handover,
+            Status::Block,
+            Reason::PodsRemaining,
+            "pod shop/web-a is still on worker2",
+        ),
         (
             "DaemonSets stay",
             |w| drop(w.of(SourceId::TargetPods).remove(0)),
@@ -157,7 +164,7 @@ fn nothing_is_left_at_the_handover() {
         ),
         (
             "cordon-only leaves them",
-            same,
+            unchanged,
             |case| {
                 handover(case);
                 case.strategy = Strategy::CordonOnly;
@@ -182,7 +189,7 @@ fn daemon_sets_come_back() {
     check(&[
         (
             "Ready again",
-            same,
+            unchanged,
             verify,
             Status::Pass,
             Reason::Passed,
@@ -239,7 +246,7 @@ fn daemon_sets_come_back() {
         ),
         (
             "pods failed",
-            same,
+            unchanged,
             |case| {
                 verify(case);
                 case.facts.target_pods =
@@ -251,7 +258,7 @@ fn daemon_sets_come_back() {
         ),
         (
             "DaemonSets not asked",
-            same,
+            unchanged,
             |case| {
                 verify(case);
                 case.facts.daemon_sets = Observation::NotAsked;
@@ -264,20 +271,20 @@ fn daemon_sets_come_back() {
 }
 
 #[test]
-fn what_is_kept_of_the_start_is_what_was_ready_there() {
+fn records_only_daemon_sets_ready_on_the_target() {
     let mut world = world();
-    let mut sick = daemon("csi-a", "csi");
-    sick["status"]["conditions"][0]["status"] = json!("False");
+    let mut unready = daemon("csi-a", "csi");
+    unready["status"]["conditions"][0]["status"] = json!("False");
     let mut elsewhere = daemon("log-a", "log");
     elsewhere["spec"]["nodeName"] = json!("worker1");
-    world.of(SourceId::TargetPods).extend([sick, elsewhere]);
+    world.of(SourceId::TargetPods).extend([unready, elsewhere]);
     let case = world.case();
     assert_eq!(daemon_sets_of(&case.facts.target_pods, "worker2"), ["shop/agent"]);
     assert!(daemon_sets_of(&Observation::NotAsked, "worker2").is_empty());
 }
 
 #[test]
-fn no_gap_makes_a_pod_that_would_be_lost_fine() {
+fn corrupt_fields_never_unblock() {
     let mut world = world();
     bare(&mut world);
     let left = survivors(&GATE, &world, |_| {});

@@ -2,22 +2,22 @@
 
 use super::*;
 
-fn container(tag: &str, words: &[&str], env: &[(&str, Option<&str>)]) -> Container {
+fn container(tag: &str, args: &[&str], env: &[(&str, Option<&str>)]) -> Container {
     Container {
         image: format!("ghcr.io/kubereboot/kured:{tag}"),
-        command: [&["/usr/bin/kured"], words].concat().iter().map(|word| (*word).to_owned()).collect(),
+        command: [&["/usr/bin/kured"], args].concat().iter().map(|arg| (*arg).to_owned()).collect(),
         env: env.iter().map(|(name, value)| ((*name).to_owned(), value.map(str::to_owned))).collect(),
         node_name_env: vec!["KURED_NODE_ID".to_owned()],
         ..Container::default()
     }
 }
 
-fn flags(tag: &str, words: &[&str], env: &[(&str, Option<&str>)]) -> Flags {
-    Flags::of(&container(tag, words, env), Some("worker2"))
+fn flags(tag: &str, args: &[&str], env: &[(&str, Option<&str>)]) -> Flags {
+    Flags::of(&container(tag, args, env), Some("worker2"))
 }
 
 #[test]
-fn without_a_word_all_defaults_are_known() {
+fn uses_defaults_without_arguments() {
     let flags = flags("1.23.0", &[], &[]);
     assert_eq!(flags.problems(), []);
     assert_eq!(flags.seconds(Flag::Period), Ok(3_600));
@@ -30,7 +30,7 @@ fn without_a_word_all_defaults_are_known() {
 }
 
 #[test]
-fn the_command_line_is_read_as_pflag_reads_it() {
+fn parses_the_command_line_like_pflag() {
     use Flag::{AnnotateNodes, BlockingPodSelector, Concurrency, Period, RebootDays, RebootSentinelCommand};
     let rows: [(&str, &[&str], Flag, &str); 14] = [
         ("with an equals sign", &["--period=1m"], Period, "1m"),
@@ -53,15 +53,15 @@ fn the_command_line_is_read_as_pflag_reads_it() {
         ("other words", &["serve", "--concurrency=2"], Concurrency, "2"),
         ("a value that looks like a flag", &["--reboot-sentinel-command", "--x"], RebootSentinelCommand, "--x"),
     ];
-    for (row, words, flag, wanted) in rows {
-        let flags = flags("1.23.0", words, &[]);
-        assert_eq!(flags.shown(flag), wanted, "{row}");
+    for (row, args, flag, expected) in rows {
+        let flags = flags("1.23.0", args, &[]);
+        assert_eq!(flags.format_value(flag), expected, "{row}");
         assert_eq!(flags.problems(), [], "{row}");
     }
 }
 
 #[test]
-fn the_environment_counts_as_the_version_says() {
+fn environment_precedence_depends_on_the_version() {
     let line = &["--period=1m", "--reboot-days=mon"];
     let rows: [(&str, &str, (&str, Option<&str>), Flag, Result<&str, &str>); 15] = [
         ("wins", "1.16.2", ("KURED_PERIOD", Some("2m")), Flag::Period, Ok("2m")),
@@ -92,10 +92,10 @@ fn the_environment_counts_as_the_version_says() {
         ("no version, no difference", "latest", ("KURED_PERIOD", Some("60s")), Flag::Period, Ok("1m")),
         ("no version, only there", "latest", ("KURED_LOCK_TTL", Some("30m")), Flag::LockTtl, Ok("30m")),
     ];
-    for (row, tag, variable, flag, wanted) in rows {
+    for (row, tag, variable, flag, expected) in rows {
         let flags = flags(tag, line, &[variable]);
-        match wanted {
-            Ok(wanted) => assert_eq!(flags.shown(flag), wanted, "{row}"),
+        match expected {
+            Ok(expected) => assert_eq!(flags.format_value(flag), expected, "{row}"),
             Err(part) => {
                 let problems = flags.problems();
                 assert!(problems.iter().any(|one| one.to_string().contains(part)), "{row}: {problems:?}");
@@ -106,7 +106,7 @@ fn the_environment_counts_as_the_version_says() {
 }
 
 #[test]
-fn what_cannot_be_read_is_named_and_never_a_default() {
+fn reports_invalid_flags() {
     let rows: [(&str, &str, &[&str], &str); 13] = [
         (
             "a length without a unit",
@@ -157,14 +157,14 @@ fn what_cannot_be_read_is_named_and_never_a_default() {
             "--drain-grace-period is `x`: wanted a whole number",
         ),
     ];
-    for (row, tag, words, wanted) in rows {
-        let problems = flags(tag, words, &[("PERIOD", None)]).problems();
-        assert_eq!(problems.iter().map(ToString::to_string).collect::<Vec<_>>(), [wanted], "{row}");
+    for (row, tag, args, expected) in rows {
+        let problems = flags(tag, args, &[("PERIOD", None)]).problems();
+        assert_eq!(problems.iter().map(ToString::to_string).collect::<Vec<_>>(), [expected], "{row}");
     }
 }
 
 #[test]
-fn what_hides_the_command_line_hides_every_flag() {
+fn opaque_command_line_hides_every_flag() {
     let mut shell = container("1.23.0", &[], &[]);
     shell.command = vec!["/bin/sh".into(), "-c".into(), "exec kured --period=1m".into()];
     let mut from_map = container("1.23.0", &["--period=1m"], &[]);
@@ -184,9 +184,9 @@ fn what_hides_the_command_line_hides_every_flag() {
 }
 
 #[test]
-fn the_node_is_in_the_url_and_in_the_name() {
-    let words = &["--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)"];
-    let container = container("1.23.0", words, &[("KURED_NODE_ID", None)]);
+fn expands_the_node_name() {
+    let args = &["--prometheus-url=http://maint.maint/kured/$(KURED_NODE_ID)"];
+    let container = container("1.23.0", args, &[("KURED_NODE_ID", None)]);
     let flags = Flags::of(&container, Some("worker2"));
     assert_eq!(flags.text(Flag::PrometheusUrl).as_deref(), Ok("http://maint.maint/kured/worker2"));
     assert_eq!(flags.text(Flag::NodeId).as_deref(), Ok("worker2"));

@@ -5,12 +5,12 @@ use super::*;
 /// Text of a refused CONNECT of the egress proxy.
 const NO_TUNNEL: &str = "proxy error from 127.0.0.1:9999 while dialing 10.79.0.3:10250, code 502: 502 Bad Gateway";
 
-fn status(code: u16, message: &str, reason: &str) -> Answer {
+fn status(code: u16, message: &str, reason: &str) -> ProbeResult {
     let body = serde_json::json!({
         "kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Failure",
         "message": message, "reason": reason, "code": code,
     });
-    Answer::Response(Response {
+    ProbeResult::Response(Response {
         status: code,
         http_1_1: true,
         audit_id: true,
@@ -19,8 +19,8 @@ fn status(code: u16, message: &str, reason: &str) -> Answer {
     })
 }
 
-fn raw(code: u16, audit_id: bool, content_type: &str, body: &str) -> Answer {
-    Answer::Response(Response {
+fn raw(code: u16, audit_id: bool, content_type: &str, body: &str) -> ProbeResult {
+    ProbeResult::Response(Response {
         status: code,
         http_1_1: true,
         audit_id,
@@ -29,8 +29,8 @@ fn raw(code: u16, audit_id: bool, content_type: &str, body: &str) -> Answer {
     })
 }
 
-fn http_2(code: u16) -> Answer {
-    Answer::Response(Response { status: code, http_1_1: false, ..Response::default() })
+fn http_2(code: u16) -> ProbeResult {
+    ProbeResult::Response(Response { status: code, http_1_1: false, ..Response::default() })
 }
 
 fn ready() -> Readiness {
@@ -38,10 +38,10 @@ fn ready() -> Readiness {
 }
 
 /// Checks the rows and says how many there are.
-fn check(rows: Vec<(&str, Judged, CellVerdict, &str)>) -> usize {
+fn check(rows: Vec<(&str, CellResult, CellVerdict, &str)>) -> usize {
     let count = rows.len();
-    for (row, (verdict, detail), wanted, part) in rows {
-        assert_eq!(verdict, wanted, "{row}: {detail}");
+    for (row, (verdict, detail), expected, part) in rows {
+        assert_eq!(verdict, expected, "{row}: {detail}");
         assert!(detail.contains(part), "{row}: `{detail}` lacks `{part}`");
         assert!(!detail.contains('\n') && !detail.ends_with('.'), "{row}: {detail}");
     }
@@ -49,7 +49,7 @@ fn check(rows: Vec<(&str, Judged, CellVerdict, &str)>) -> usize {
 }
 
 #[test]
-fn every_answer_has_its_verdict() {
+fn classifies_every_response() {
     let cases = fresh_dials() + without_response_cases() + healthz_cases() + both_reads() + readyz_cases() + pod_logs();
     println!("figure matrix.cases {cases} cases");
 }
@@ -57,7 +57,7 @@ fn every_answer_has_its_verdict() {
 /// The upgrade request.
 fn fresh_dials() -> usize {
     use CellVerdict::{Broken, Green, Unhealthy, Unknown};
-    let dial = |answer: Answer| fresh_dial(&answer, &ready());
+    let dial = |result: ProbeResult| fresh_dial(&result, &ready());
     let cut = |text: &str| format!("error dialing backend: {text}");
     check(vec![
         ("whole", dial(raw(404, false, "text/plain", "404 page not found\n")), Green, "fresh connection"),
@@ -172,30 +172,30 @@ fn fresh_dials() -> usize {
 /// No response is the path's fault only if the server works.
 fn without_response_cases() -> usize {
     use CellVerdict::{Broken, ServerDown, Unknown};
-    let late = Answer::TimedOut { seconds: 12 };
-    let refused = Answer::NoConnection { detail: "Connection refused (os error 111)".to_owned() };
-    let tls = Answer::Tls { detail: "certificate expired".to_owned() };
-    let skipped = Answer::NotSent { detail: "still in flight".to_owned() };
+    let late = ProbeResult::TimedOut { seconds: 12 };
+    let refused = ProbeResult::NoConnection { detail: "Connection refused (os error 111)".to_owned() };
+    let tls = ProbeResult::Tls { detail: "certificate expired".to_owned() };
+    let skipped = ProbeResult::NotSent { detail: "still in flight".to_owned() };
     let not_ready = Readiness::NotReady { failing: vec!["etcd".to_owned()] };
-    let mute = Readiness::NotReady { failing: Vec::new() };
-    let away = Readiness::Unreachable { detail: "connection refused".to_owned() };
+    let no_details = Readiness::NotReady { failing: Vec::new() };
+    let down = Readiness::Unreachable { detail: "connection refused".to_owned() };
     let unsure = Readiness::Unknown { detail: "HTTP 403".to_owned() };
-    let rows = |judge: fn(&Answer, &Readiness) -> Judged| {
+    let rows = |classify: fn(&ProbeResult, &Readiness) -> CellResult| {
         check(vec![
             (
                 "late, server ready",
-                judge(&late, &ready()),
+                classify(&late, &ready()),
                 Broken,
                 "no answer within 12 s, while the API server itself is ready",
             ),
-            ("late, server not ready", judge(&late, &not_ready), ServerDown, "not ready (etcd)"),
-            ("late, server not ready and mute", judge(&late, &mute), ServerDown, "says that it is not ready"),
-            ("late, server away", judge(&late, &away), ServerDown, "does not answer: connection refused"),
-            ("late, server not known", judge(&late, &unsure), Unknown, "not known (HTTP 403)"),
-            ("refused, server ready", judge(&refused, &ready()), Broken, "Connection refused"),
-            ("refused, server away", judge(&refused, &away), ServerDown, "does not answer"),
-            ("certificate", judge(&tls, &ready()), ServerDown, "certificate fails: certificate expired"),
-            ("never sent", judge(&skipped, &ready()), Unknown, "not asked: still in flight"),
+            ("late, server not ready", classify(&late, &not_ready), ServerDown, "not ready (etcd)"),
+            ("late, server not ready and mute", classify(&late, &no_details), ServerDown, "says that it is not ready"),
+            ("late, server away", classify(&late, &down), ServerDown, "does not answer: connection refused"),
+            ("late, server not known", classify(&late, &unsure), Unknown, "not known (HTTP 403)"),
+            ("refused, server ready", classify(&refused, &ready()), Broken, "Connection refused"),
+            ("refused, server away", classify(&refused, &down), ServerDown, "does not answer"),
+            ("certificate", classify(&tls, &ready()), ServerDown, "certificate fails: certificate expired"),
+            ("never sent", classify(&skipped, &ready()), Unknown, "not asked: still in flight"),
         ])
     };
     rows(fresh_dial) + rows(health) + rows(pod_log)
@@ -204,21 +204,21 @@ fn without_response_cases() -> usize {
 /// The plain GET.
 fn healthz_cases() -> usize {
     use CellVerdict::{Broken, Green, Unhealthy, Unknown};
-    let judge = |answer: Answer| health(&answer, &ready());
+    let classify = |result: ProbeResult| health(&result, &ready());
     let unreachable = |text: &str| status(503, &format!("error trying to reach service: {text}"), "ServiceUnavailable");
     let checks = "[+]ping ok\n[+]log ok\n[-]syncloop failed: reason withheld\nhealthz check failed\n";
     check(vec![
-        ("ok", judge(raw(200, true, "text/plain", "ok")), Green, "healthz says ok"),
-        ("ok with a line end", judge(raw(200, true, "text/plain", "ok\n")), Green, "ok"),
-        ("200 without ok", judge(raw(200, true, "text/html", "<html>welcome</html>")), Unknown, "without saying ok"),
-        ("200 and empty", judge(raw(200, true, "", "")), Unknown, "without saying ok"),
-        ("unhealthy", judge(raw(500, true, "text/plain", checks)), Unhealthy, "not healthy: syncloop failing"),
-        ("500 of something else", judge(raw(500, false, "text/plain", "oops")), Unknown, "neither"),
-        ("500 Status", judge(status(500, "Get \"https://10.79.0.3:10250/healthz\": EOF", "")), Broken, "EOF"),
-        ("tunnel missing", judge(unreachable(NO_TUNNEL)), Broken, "no tunnel from this API server"),
+        ("ok", classify(raw(200, true, "text/plain", "ok")), Green, "healthz says ok"),
+        ("ok with a line end", classify(raw(200, true, "text/plain", "ok\n")), Green, "ok"),
+        ("200 without ok", classify(raw(200, true, "text/html", "<html>welcome</html>")), Unknown, "without saying ok"),
+        ("200 and empty", classify(raw(200, true, "", "")), Unknown, "without saying ok"),
+        ("unhealthy", classify(raw(500, true, "text/plain", checks)), Unhealthy, "not healthy: syncloop failing"),
+        ("500 of something else", classify(raw(500, false, "text/plain", "oops")), Unknown, "neither"),
+        ("500 Status", classify(status(500, "Get \"https://10.79.0.3:10250/healthz\": EOF", "")), Broken, "EOF"),
+        ("tunnel missing", classify(unreachable(NO_TUNNEL)), Broken, "no tunnel from this API server"),
         (
             "proxy intercepts",
-            judge(unreachable(
+            classify(unreachable(
                 "proxy error from 127.0.0.1:6443 while dialing 10.0.0.3:10250, code 503: 503 Service Unavailable",
             )),
             Broken,
@@ -226,34 +226,54 @@ fn healthz_cases() -> usize {
         ),
         (
             "misrouted",
-            judge(unreachable("x509: certificate is valid for 10.0.0.1, 127.0.0.1, not 10.0.0.3")),
+            classify(unreachable("x509: certificate is valid for 10.0.0.1, 127.0.0.1, not 10.0.0.3")),
             Broken,
             "another kubelet answered",
         ),
         (
             "kubelet down",
-            judge(unreachable("dial tcp 10.79.0.3:10250: connect: connection refused")),
+            classify(unreachable("dial tcp 10.79.0.3:10250: connect: connection refused")),
             Broken,
             "does not listen",
         ),
-        ("no route", judge(unreachable("dial tcp 10.79.0.3:10250: connect: no route to host")), Broken, "no route"),
-        ("dial timed out", judge(unreachable("dial tcp 10.79.0.3:10250: i/o timeout")), Broken, "node does not answer"),
-        ("supervisor", judge(unreachable("dialing proxy 127.0.0.1:6443 failed: EOF")), Broken, "own tunnel endpoint"),
+        ("no route", classify(unreachable("dial tcp 10.79.0.3:10250: connect: no route to host")), Broken, "no route"),
+        (
+            "dial timed out",
+            classify(unreachable("dial tcp 10.79.0.3:10250: i/o timeout")),
+            Broken,
+            "node does not answer",
+        ),
+        (
+            "supervisor",
+            classify(unreachable("dialing proxy 127.0.0.1:6443 failed: EOF")),
+            Broken,
+            "own tunnel endpoint",
+        ),
         (
             "egress proxy dead",
-            judge(unreachable("dial tcp 127.0.0.1:9999: connect: connection refused")),
+            classify(unreachable("dial tcp 127.0.0.1:9999: connect: connection refused")),
             Broken,
             "own tunnel",
         ),
-        ("frozen kubelet", judge(unreachable("http2: client connection lost")), Broken, "went dead"),
-        ("old k3s", judge(raw(502, true, "text/plain", "failed to find Session for client w2")), Broken, "no tunnel"),
-        ("load balancer", judge(raw(503, false, "text/html", "<html>")), Unknown, "neither"),
-        ("token rejected", judge(status(401, "Unauthorized", "Unauthorized")), Unknown, "rejects our credentials"),
-        ("kubelet refuses 401", judge(raw(401, true, "text/plain", "Unauthorized")), Unhealthy, "kubelet refuses"),
-        ("forbidden", judge(status(403, "cannot get resource \"nodes/proxy\"", "Forbidden")), Unknown, "nodes/proxy"),
+        ("frozen kubelet", classify(unreachable("http2: client connection lost")), Broken, "went dead"),
+        (
+            "old k3s",
+            classify(raw(502, true, "text/plain", "failed to find Session for client w2")),
+            Broken,
+            "no tunnel",
+        ),
+        ("load balancer", classify(raw(503, false, "text/html", "<html>")), Unknown, "neither"),
+        ("token rejected", classify(status(401, "Unauthorized", "Unauthorized")), Unknown, "rejects our credentials"),
+        ("kubelet refuses 401", classify(raw(401, true, "text/plain", "Unauthorized")), Unhealthy, "kubelet refuses"),
+        (
+            "forbidden",
+            classify(status(403, "cannot get resource \"nodes/proxy\"", "Forbidden")),
+            Unknown,
+            "nodes/proxy",
+        ),
         (
             "kubelet refuses 403",
-            judge(raw(
+            classify(raw(
                 403,
                 true,
                 "text/plain",
@@ -262,59 +282,74 @@ fn healthz_cases() -> usize {
             Unhealthy,
             "the kubelet refuses this API server",
         ),
-        ("node gone", judge(status(404, "nodes \"node-9\" not found", "NotFound")), Unknown, "knows no such node"),
-        ("healthz not served", judge(raw(404, true, "text/plain", "404 page not found\n")), Unknown, "proves nothing"),
-        ("throttled", judge(status(429, "slow down", "TooManyRequests")), Unknown, "throttled"),
+        ("node gone", classify(status(404, "nodes \"node-9\" not found", "NotFound")), Unknown, "knows no such node"),
+        (
+            "healthz not served",
+            classify(raw(404, true, "text/plain", "404 page not found\n")),
+            Unknown,
+            "proves nothing",
+        ),
+        ("throttled", classify(status(429, "slow down", "TooManyRequests")), Unknown, "throttled"),
     ])
 }
 
 /// The request for a log.
 fn pod_logs() -> usize {
     use CellVerdict::{Broken, Green, Unhealthy, Unknown};
-    let judge = |answer: Answer| pod_log(&answer, &ready());
+    let classify = |result: ProbeResult| pod_log(&result, &ready());
     let get = |text: &str| status(500, &format!("Get \"https://10.79.0.3:10250/containerLogs/probe/p/c\": {text}"), "");
     assert!(dial_failed(&get(NO_TUNNEL)) && !dial_failed(&get("stream error")));
     assert!(!dial_failed(&raw(200, true, "text/plain", "dial tcp")), "that is the pod's own word");
     check(vec![
-        ("whole", judge(raw(200, true, "text/plain", "a")), Green, "served a pod's log"),
-        ("an empty log", judge(raw(200, true, "text/plain", "")), Green, "served"),
-        ("somebody else's 200", judge(raw(200, false, "text/html", "<html>")), Unknown, "(HTTP 200)"),
-        ("a pod without a node", judge(raw(204, true, "", "")), Unknown, "no log"),
-        ("load balancer", judge(raw(503, false, "text/html", "<html>")), Unknown, "not the API server's"),
-        ("cut", judge(get(NO_TUNNEL)), Broken, "no tunnel"),
-        ("frozen, warm", judge(get("http2: client connection lost")), Broken, "went dead"),
-        ("frozen, cold", judge(get("net/http: TLS handshake timeout")), Broken, "TLS handshake timeout"),
-        ("no address", judge(status(500, "no preferred addresses found", "")), Broken, "Node has no address"),
-        ("not of the path", judge(status(500, "etcdserver: request timed out", "")), Unknown, "proves nothing"),
-        ("kubelet refuses", judge(status(403, "Forbidden (user=k) ( pods/log p)", "")), Unhealthy, "refuses"),
-        ("forbidden", judge(status(403, "cannot get resource \"pods/log\"", "")), Unknown, "`get` `pods/log`"),
-        ("token rejected", judge(status(401, "Unauthorized", "")), Unknown, "rejects our credentials"),
-        ("pod gone", judge(status(404, "pods \"p\" not found", "NotFound")), Unknown, "the pod is gone"),
-        ("not started", judge(status(400, "container is waiting to start", "")), Unknown, "does not run"),
+        ("whole", classify(raw(200, true, "text/plain", "a")), Green, "served a pod's log"),
+        ("an empty log", classify(raw(200, true, "text/plain", "")), Green, "served"),
+        ("somebody else's 200", classify(raw(200, false, "text/html", "<html>")), Unknown, "(HTTP 200)"),
+        ("a pod without a node", classify(raw(204, true, "", "")), Unknown, "no log"),
+        ("load balancer", classify(raw(503, false, "text/html", "<html>")), Unknown, "not the API server's"),
+        ("cut", classify(get(NO_TUNNEL)), Broken, "no tunnel"),
+        ("frozen, warm", classify(get("http2: client connection lost")), Broken, "went dead"),
+        ("frozen, cold", classify(get("net/http: TLS handshake timeout")), Broken, "TLS handshake timeout"),
+        ("no address", classify(status(500, "no preferred addresses found", "")), Broken, "Node has no address"),
+        ("not of the path", classify(status(500, "etcdserver: request timed out", "")), Unknown, "proves nothing"),
+        ("kubelet refuses", classify(status(403, "Forbidden (user=k) ( pods/log p)", "")), Unhealthy, "refuses"),
+        ("forbidden", classify(status(403, "cannot get resource \"pods/log\"", "")), Unknown, "`get` `pods/log`"),
+        ("token rejected", classify(status(401, "Unauthorized", "")), Unknown, "rejects our credentials"),
+        ("pod gone", classify(status(404, "pods \"p\" not found", "NotFound")), Unknown, "the pod is gone"),
+        ("not started", classify(status(400, "container is waiting to start", "")), Unknown, "does not run"),
     ])
 }
 
 /// Green needs both.
 fn both_reads() -> usize {
     use CellVerdict::{Broken, Green, ServerDown, Unhealthy, Unknown};
-    let judged = |verdict: CellVerdict| (verdict, format!("it is {verdict}"));
+    let result_of = |verdict: CellVerdict| (verdict, format!("it is {verdict}"));
     check(vec![
-        ("both", cell(judged(Green), Some(judged(Green))), Green, "fresh dial whole, healthz ok"),
-        ("the lie", cell(judged(Broken), Some(judged(Green))), Broken, "healthz still says ok, over an old connection"),
-        ("dial alone", cell(judged(Green), None), Unknown, "healthz was not asked"),
+        ("both", cell(result_of(Green), Some(result_of(Green))), Green, "fresh dial whole, healthz ok"),
+        (
+            "the lie",
+            cell(result_of(Broken), Some(result_of(Green))),
+            Broken,
+            "healthz still says ok, over an old connection",
+        ),
+        ("dial alone", cell(result_of(Green), None), Unknown, "healthz was not asked"),
         (
             "sick kubelet",
-            cell(judged(Green), Some(judged(Unhealthy))),
+            cell(result_of(Green), Some(result_of(Unhealthy))),
             Unhealthy,
             "the fresh dial is whole, but healthz: it is unhealthy",
         ),
-        ("old connection dead", cell(judged(Green), Some(judged(Broken))), Broken, "but healthz"),
-        ("health unknown", cell(judged(Green), Some(judged(Unknown))), Unknown, "but healthz"),
-        ("dial failed, health not asked", cell(judged(Broken), None), Broken, "it is broken"),
-        ("unknown and broken", cell(judged(Unknown), Some(judged(Broken))), Broken, "it is broken"),
-        ("broken and unhealthy", cell(judged(Broken), Some(judged(Unhealthy))), Broken, "it is broken"),
-        ("broken and server down", cell(judged(Broken), Some(judged(ServerDown))), ServerDown, "it is server-down"),
-        ("header lost, healthz ok", cell(judged(Unknown), Some(judged(Green))), Unknown, "old connection"),
+        ("old connection dead", cell(result_of(Green), Some(result_of(Broken))), Broken, "but healthz"),
+        ("health unknown", cell(result_of(Green), Some(result_of(Unknown))), Unknown, "but healthz"),
+        ("dial failed, health not asked", cell(result_of(Broken), None), Broken, "it is broken"),
+        ("unknown and broken", cell(result_of(Unknown), Some(result_of(Broken))), Broken, "it is broken"),
+        ("broken and unhealthy", cell(result_of(Broken), Some(result_of(Unhealthy))), Broken, "it is broken"),
+        (
+            "broken and server down",
+            cell(result_of(Broken), Some(result_of(ServerDown))),
+            ServerDown,
+            "it is server-down",
+        ),
+        ("header lost, healthz ok", cell(result_of(Unknown), Some(result_of(Green))), Unknown, "old connection"),
     ])
 }
 
@@ -332,32 +367,36 @@ fn readyz_cases() -> usize {
             not_ready(&["HTTP 503: runtime core not ready"]),
         ),
         ("500 without text", raw(500, true, "", ""), not_ready(&["HTTP 500"])),
-        ("late", Answer::TimedOut { seconds: 5 }, Readiness::Unreachable { detail: "no answer within 5 s".to_owned() }),
+        (
+            "late",
+            ProbeResult::TimedOut { seconds: 5 },
+            Readiness::Unreachable { detail: "no answer within 5 s".to_owned() },
+        ),
         (
             "refused",
-            Answer::NoConnection { detail: "connection\nrefused".to_owned() },
+            ProbeResult::NoConnection { detail: "connection\nrefused".to_owned() },
             Readiness::Unreachable { detail: "connection refused".to_owned() },
         ),
         (
             "certificate",
-            Answer::Tls { detail: "expired".to_owned() },
+            ProbeResult::Tls { detail: "expired".to_owned() },
             Readiness::Unreachable { detail: "certificate: expired".to_owned() },
         ),
     ];
     let count = rows.len();
-    for (row, answer, wanted) in rows {
-        assert_eq!(readiness(&answer), wanted, "{row}");
+    for (row, result, expected) in rows {
+        assert_eq!(readiness(&result), expected, "{row}");
     }
-    let proving_nothing = [204, 302, 400, 401, 403, 404, 429];
-    for code in proving_nothing {
-        let answer = status(code, "no", "");
-        assert!(matches!(readiness(&answer), Readiness::Unknown { .. }), "{code}");
+    let inconclusive = [204, 302, 400, 401, 403, 404, 429];
+    for code in inconclusive {
+        let result = status(code, "no", "");
+        assert!(matches!(readiness(&result), Readiness::Unknown { .. }), "{code}");
     }
-    count + proving_nothing.len()
+    count + inconclusive.len()
 }
 
 #[test]
-fn text_of_the_cluster_is_made_fit_for_a_line() {
+fn one_line_strips_and_truncates() {
     assert_eq!(one_line("a\r\n\tb\u{1b}[31m c"), "a b[31m c");
     let long = one_line(&"x".repeat(1_000));
     assert_eq!((long.chars().count(), long.ends_with("...")), (303, true));

@@ -1,16 +1,16 @@
 //! Table of what sweeps mean.
 
-use super::super::history::courses;
+use super::super::history::path_histories;
 use super::super::testing::matrix;
 use super::super::{Matrix, testing};
 use super::*;
 
-fn of(sweeps: &[Matrix], ready: &[(&'static str, bool)]) -> Diagnosis {
+fn diagnose_sweeps(sweeps: &[Matrix], ready: &[(&'static str, bool)]) -> Diagnosis {
     let last = sweeps.last().expect("a sweep");
-    let cells: Vec<Seen<'_>> = last.cells.iter().map(Seen::from).collect();
-    let courses = if sweeps.len() > 1 { courses(sweeps) } else { BTreeMap::new() };
+    let cells: Vec<ObservedCell<'_>> = last.cells.iter().map(ObservedCell::from).collect();
+    let histories = if sweeps.len() > 1 { path_histories(sweeps) } else { BTreeMap::new() };
     let partial = last.cells.len() < last.servers.len() * last.nodes.len();
-    diagnose(&cells, &Context { ready: ready.iter().copied().collect(), courses, partial })
+    diagnose(&cells, &Context { ready: ready.iter().copied().collect(), histories, partial })
 }
 
 #[test]
@@ -18,7 +18,7 @@ fn shapes_and_sentences() {
     // Name, sweeps, nodes whose readiness is known, the word for all, the sentence of the first problem (or its beginning).
     type Row = (&'static str, &'static [&'static [&'static str]], &'static [(&'static str, bool)], Shape, &'static str);
     let rows: [Row; 25] = [
-        ("whole", &[&["...", "...", "..."]], &[], Shape::Whole, ""),
+        ("whole", &[&["...", "...", "..."]], &[], Shape::Healthy, ""),
         (
             "B02: one pair of which the tunnel is gone",
             &[&[".x.", "...", "..."]],
@@ -184,13 +184,13 @@ fn shapes_and_sentences() {
             "not judged in between changes nothing",
             &[&["...", "...", "..."], &[".?.", "...", "..."], &["...", "...", "..."]],
             &[],
-            Shape::Whole,
+            Shape::Healthy,
             "",
         ),
     ];
     for (row, sweeps, ready, shape, sentence) in rows {
         let sweeps: Vec<Matrix> = sweeps.iter().map(|rows| matrix(rows)).collect();
-        let diagnosis = of(&sweeps, ready);
+        let diagnosis = diagnose_sweeps(&sweeps, ready);
         assert_eq!(diagnosis.shape, shape, "{row}: {diagnosis:?}");
         let first = diagnosis.problems.first().map(Problem::sentence).unwrap_or_default();
         assert!(first.starts_with(sentence), "{row}: {first}");
@@ -199,7 +199,7 @@ fn shapes_and_sentences() {
 }
 
 #[test]
-fn every_cell_that_is_not_whole_is_in_a_problem_and_every_act_is_left_to_a_person() {
+fn reports_every_failed_cell_and_leaves_remedies_to_the_user() {
     // All 4^6 ways of two API servers and three nodes.
     const SIGNS: [char; 4] = ['.', 'x', 'u', '?'];
     let mut count = 0;
@@ -207,21 +207,24 @@ fn every_cell_that_is_not_whole_is_in_a_problem_and_every_act_is_left_to_a_perso
         let sign = |cell: u32| SIGNS[number / 4_usize.pow(cell) % 4];
         let row = |first: u32| (first..first + 3).map(sign).collect::<String>();
         let sweep = matrix(&[&row(0), &row(3)]);
-        let diagnosis = of(std::slice::from_ref(&sweep), &[]);
-        let red: BTreeSet<Pair> = sweep
+        let diagnosis = diagnose_sweeps(std::slice::from_ref(&sweep), &[]);
+        let failed: BTreeSet<PathId> = sweep
             .cells
             .iter()
             .filter(|cell| cell.verdict != CellVerdict::Green)
-            .map(|cell| Pair { server: cell.server.clone(), node: cell.node.clone() })
+            .map(|cell| PathId { server: cell.server.clone(), node: cell.node.clone() })
             .collect();
-        let told: BTreeSet<Pair> = diagnosis.problems.iter().flat_map(|problem| problem.pairs.clone()).collect();
-        assert_eq!(told, red, "{number}");
+        let reported: BTreeSet<PathId> = diagnosis.problems.iter().flat_map(|problem| problem.pairs.clone()).collect();
+        assert_eq!(reported, failed, "{number}");
         for problem in diagnosis.problems.iter().filter(|problem| problem.is_broken()) {
             assert!(problem.advice.ends_with("maint will not do it"), "{number}: {}", problem.advice);
         }
         let broken = diagnosis.problems.iter().any(Problem::is_broken);
-        let wanted = (red.is_empty(), broken);
-        assert_eq!((diagnosis.shape == Shape::Whole, diagnosis.shape != Shape::Unknown && !red.is_empty()), wanted);
+        let expected = (failed.is_empty(), broken);
+        assert_eq!(
+            (diagnosis.shape == Shape::Healthy, diagnosis.shape != Shape::Unknown && !failed.is_empty()),
+            expected
+        );
         count += 1;
     }
     assert_eq!(count, 4_096);

@@ -2,37 +2,37 @@
 
 use serde_json::json;
 
-use super::world::{Coming, Pods, Scene, UID, later};
+use super::world::{Pods, Scene, Scheduled, UID, later};
 use crate::api::{SourceId, names};
-use crate::drain::{Answer, Answered, Eviction};
-use crate::plan::{Act, FINALIZER, LockChange, Rejection};
+use crate::drain::{Eviction, EvictionResponse, EvictionResult};
+use crate::plan::{Effect, FINALIZER, LockChange, Rejection};
 
 impl Scene {
     /// Does what the API would do.
-    pub(super) fn perform(&mut self, act: &Act) -> Result<(), String> {
-        if let Some(pod) = act.created_pod().filter(|_| self.cluster.rejects_pods) {
+    pub(super) fn perform(&mut self, effect: &Effect) -> Result<(), String> {
+        if let Some(pod) = effect.created_pod().filter(|_| self.cluster.rejects_pods) {
             let count = self.rejection.as_ref().map_or(0, |known| known.count) + 1;
             self.rejection = Some(Rejection { pod: pod.to_owned(), message: "violates PodSecurity".to_owned(), count });
             return Err("403".to_owned());
         }
-        match act {
-            Act::AddFinalizer => {
+        match effect {
+            Effect::AddFinalizer => {
                 let record = self.record.as_mut().ok_or("no record")?;
                 record.metadata.finalizers.get_or_insert_default().push(FINALIZER.to_owned());
             }
-            Act::RemoveFinalizer => {
+            Effect::RemoveFinalizer => {
                 let record = self.record.as_mut().ok_or("no record")?;
                 record.metadata.finalizers = None;
                 if record.metadata.deletion_timestamp.is_some() {
                     self.record = None;
                 }
             }
-            Act::Cordon { node, resource_version, owner } => {
+            Effect::Cordon { node, resource_version, owner } => {
                 self.guard(node, resource_version)?;
                 self.cordon(node, true, names::FIELD_MANAGER);
                 self.annotate(node, names::ANNOTATION_OWNER, serde_json::to_string(owner).ok());
             }
-            Act::Uncordon { node, resource_version } => {
+            Effect::Uncordon { node, resource_version } => {
                 self.guard(node, resource_version)?;
                 let line = self.node_line();
                 assert_eq!(line, "cordoned by maint, owned", "uncordoned what is not ours");
@@ -41,25 +41,25 @@ impl Scene {
                 self.cordon(node, false, names::FIELD_MANAGER);
                 self.annotate(node, names::ANNOTATION_OWNER, None);
             }
-            Act::DropOwner { node, resource_version } => {
+            Effect::DropOwner { node, resource_version } => {
                 self.guard(node, resource_version)?;
                 assert_eq!(self.owner().expect("an owner")["maintenance"], UID);
                 self.annotate(node, names::ANNOTATION_OWNER, None);
             }
-            Act::MarkProven { node, resource_version, boot_id, at } => {
+            Effect::MarkVerified { node, resource_version, boot_id, at } => {
                 self.guard(node, resource_version)?;
                 let proven = json!({"bootID": boot_id, "at": at.to_string()}).to_string();
                 self.annotate(node, names::ANNOTATION_PROVEN, Some(proven));
             }
-            Act::Evict(evictions) => {
+            Effect::Evict(evictions) => {
                 for eviction in evictions {
                     self.evict(eviction);
                 }
             }
-            Act::CreateSentinelPod { name, path, wanted_on, .. } => {
+            Effect::CreateSentinelPod { name, path, wanted_on, .. } => {
                 self.create_sentinel_pod(name, path, wanted_on.as_deref());
             }
-            Act::CreatePreflightPod { name, node, .. } => {
+            Effect::CreatePreflightPod { name, node, .. } => {
                 let pod = json!({
                     "metadata": {"name": name, "namespace": "maint-actions", "uid": format!("uid-{name}"), "creationTimestamp": self.now},
                     "spec": {"nodeName": node}, "status": self.cluster.preflight_status,
@@ -67,15 +67,15 @@ impl Scene {
                 self.world.of(SourceId::ActionPods).push(pod.clone());
                 self.world.of(SourceId::TargetPods).push(pod);
             }
-            Act::DeleteSentinelPod { uid, .. } | Act::DeletePreflightPod { uid, .. } => {
+            Effect::DeleteSentinelPod { uid, .. } | Effect::DeletePreflightPod { uid, .. } => {
                 for source in [SourceId::ActionPods, SourceId::TargetPods] {
                     self.world.of(source).retain(|pod| pod["metadata"]["uid"] != json!(uid));
                 }
             }
-            Act::CreateCanaryPod { name, mark, .. } => self.create_canary(name, mark)?,
-            Act::DeleteCanaryPod { uid, .. } => self.delete_canary(uid),
-            Act::SetLock(set) => {
-                Self::assert_lock_is_ours_to_change(set);
+            Effect::CreateCanaryPod { name, mark, .. } => self.create_canary(name, mark)?,
+            Effect::DeleteCanaryPod { uid, .. } => self.delete_canary(uid),
+            Effect::SetLock(set) => {
+                Self::assert_lock_change_is_allowed(set);
                 let found = self.world.of(SourceId::DaemonSets).iter_mut().find(|one| {
                     (&one["metadata"]["namespace"], &one["metadata"]["name"])
                         == (&json!(set.namespace), &json!(set.name))
@@ -89,8 +89,8 @@ impl Scene {
                     annotations.as_object_mut().ok_or("no annotations")?.remove(&set.key);
                 }
             }
-            Act::CreateActionPod { name, node, boot_id } => self.create_action_pod(name, node, boot_id),
-            Act::DeleteActionPod { uid, .. } => {
+            Effect::CreateActionPod { name, node, boot_id } => self.create_action_pod(name, node, boot_id),
+            Effect::DeleteActionPod { uid, .. } => {
                 self.world.of(SourceId::ActionPods).retain(|pod| pod["metadata"]["uid"] != json!(uid));
             }
         }
@@ -98,7 +98,7 @@ impl Scene {
     }
 
     /// It is never written over while it is neither free nor ours; of kured's own entry one flag is changed.
-    fn assert_lock_is_ours_to_change(set: &crate::plan::SetLock) {
+    fn assert_lock_change_is_allowed(set: &crate::plan::SetLock) {
         let read = |text: &Option<String>| -> Option<serde_json::Value> {
             text.as_ref().map(|text| serde_json::from_str(text).expect("a lock that can be read"))
         };
@@ -109,24 +109,24 @@ impl Scene {
             }
         };
         let (before, after) = (entries(&set.before), entries(&set.after));
-        let ours = |entry: &serde_json::Value| entry["maint"]["maintenance"] == UID;
+        let is_own = |entry: &serde_json::Value| entry["maint"]["maintenance"] == UID;
         match set.why {
             LockChange::Take => {
                 assert!(after.starts_with(&before) && after.len() > before.len(), "{set:?}");
-                assert!(after.iter().skip(before.len()).all(ours), "{set:?}");
+                assert!(after.iter().skip(before.len()).all(is_own), "{set:?}");
             }
             LockChange::Release => {
-                assert!(before.iter().any(ours), "{set:?}");
-                assert_eq!(after, before.into_iter().filter(|entry| !ours(entry)).collect::<Vec<_>>());
+                assert!(before.iter().any(is_own), "{set:?}");
+                assert_eq!(after, before.into_iter().filter(|entry| !is_own(entry)).collect::<Vec<_>>());
             }
             LockChange::KeepCordon => {
-                let wanted = before.into_iter().map(|mut entry| {
+                let expected = before.into_iter().map(|mut entry| {
                     if entry["nodeID"] == super::world::TARGET {
                         entry["metadata"]["unschedulable"] = json!(true);
                     }
                     entry
                 });
-                assert_eq!(after, wanted.collect::<Vec<_>>());
+                assert_eq!(after, expected.collect::<Vec<_>>());
             }
         }
     }
@@ -144,25 +144,25 @@ impl Scene {
         let mode = self.cluster.pods;
         let pods = self.world.of(SourceId::TargetPods);
         let index = pods.iter().position(|pod| pod["metadata"]["uid"] == eviction.uid.as_str());
-        let answer = match (mode, index) {
-            (_, None) => Answer::Gone,
+        let response = match (mode, index) {
+            (_, None) => EvictionResponse::Gone,
             (Pods::GoAtOnce, Some(index)) => {
                 pods.remove(index);
-                Answer::Accepted
+                EvictionResponse::Accepted
             }
             (Pods::GoAfter(seconds), Some(index)) => {
                 let due = later(now, seconds);
                 pods[index]["metadata"]["deletionTimestamp"] = json!(due.to_string());
                 let number = eviction.name.rsplit('-').next().and_then(|number| number.parse().ok());
-                self.coming.push((due, Coming::PodGone(number.expect("a number"))));
-                Answer::Accepted
+                self.scheduled.push((due, Scheduled::PodGone(number.expect("a number"))));
+                EvictionResponse::Accepted
             }
             (Pods::Stay, Some(_)) => {
                 let message = "Cannot evict pod as it would violate the pod's disruption budget.".to_owned();
-                Answer::RefusedByBudget { budget: None, message, retry_after_seconds: None }
+                EvictionResponse::RefusedByBudget { budget: None, message, retry_after_seconds: None }
             }
         };
-        self.answers.note(Answered { eviction: eviction.clone(), answer, at: now });
+        self.answers.record(EvictionResult { eviction: eviction.clone(), response, at: now });
     }
 
     fn create_action_pod(&mut self, name: &str, node: &str, boot_id: &str) {
@@ -176,7 +176,7 @@ impl Scene {
             "spec": {"nodeName": node}, "status": {"phase": "Running"},
         }));
         if boot == Some(json!(boot_id)) {
-            self.acted();
+            self.start_action();
         }
     }
 }

@@ -2,7 +2,7 @@
 
 use serde_json::{Value, json};
 
-use super::play::Play;
+use super::simulation::Simulation;
 use super::table::*;
 use super::world::Scene;
 use crate::api::Phase::{Held, Settling, Verifying};
@@ -10,28 +10,30 @@ use crate::api::{SourceId, names};
 
 /// What becomes of a canary's pod.
 #[derive(Debug, Clone, Copy)]
-pub(super) enum Fate {
+pub(super) enum CanaryBehavior {
     /// It ends in this phase, with so many of 200 queries over UDP answered.
     Counts(&'static str, i64),
     /// It ends in this phase with these words.
-    Says(&'static str, &'static str),
+    Outputs(&'static str, &'static str),
     NeverPulls,
     Refused,
 }
 
-pub(super) const WELL: Fate = Fate::Counts("Succeeded", 200);
+pub(super) const PASSING: CanaryBehavior = CanaryBehavior::Counts("Succeeded", 200);
 
 impl Scene {
     pub(super) fn create_canary(&mut self, name: &str, mark: &str) -> Result<(), String> {
         let ended = |phase: &'static str, message: &str| (phase, json!({"terminated": {"message": message}}));
         let (phase, state): (&str, Value) = match self.cluster.canary {
-            Fate::Counts(phase, answered) => {
+            CanaryBehavior::Counts(phase, answered) => {
                 let (udp, tcp) = (json!({"asked": 200, "answered": answered}), json!({"asked": 200, "answered": 200}));
                 ended(phase, &json!({"server": "10.43.0.10:53", "udp": udp, "tcp": tcp}).to_string())
             }
-            Fate::Says(phase, words) => ended(phase, words),
-            Fate::NeverPulls => ("Pending", json!({"waiting": {"reason": "ImagePullBackOff", "message": "no route"}})),
-            Fate::Refused => return Err("403".to_owned()),
+            CanaryBehavior::Outputs(phase, output) => ended(phase, output),
+            CanaryBehavior::NeverPulls => {
+                ("Pending", json!({"waiting": {"reason": "ImagePullBackOff", "message": "no route"}}))
+            }
+            CanaryBehavior::Refused => return Err("403".to_owned()),
         };
         let pods = self.world.of(SourceId::CanaryPods);
         assert!(pods.is_empty(), "a second canary");
@@ -51,43 +53,43 @@ impl Scene {
     }
 }
 
-pub(super) fn with(scene: &mut Scene, fate: Fate) {
+pub(super) fn enable_canary(scene: &mut Scene, behavior: CanaryBehavior) {
     (scene.settings.canary.enabled, scene.settings.canary.timeout_seconds) = (true, 150);
-    scene.cluster.canary = fate;
+    scene.cluster.canary = behavior;
 }
 
-fn well(scene: &mut Scene) {
-    with(scene, WELL);
+fn passing(scene: &mut Scene) {
+    enable_canary(scene, PASSING);
 }
 
 fn lossy(scene: &mut Scene) {
-    with(scene, Fate::Counts("Failed", 150));
+    enable_canary(scene, CanaryBehavior::Counts("Failed", 150));
 }
 
 fn stuck(scene: &mut Scene) {
-    with(scene, Fate::NeverPulls);
+    enable_canary(scene, CanaryBehavior::NeverPulls);
 }
 
 fn refused(scene: &mut Scene) {
-    with(scene, Fate::Refused);
+    enable_canary(scene, CanaryBehavior::Refused);
 }
 
-fn mend(play: &mut Play) {
-    well(&mut play.scene);
+fn repair(sim: &mut Simulation) {
+    passing(&mut sim.scene);
 }
 
 /// A pod that passed, of another record with the same name.
-fn stale(play: &mut Play) {
-    mend(play);
-    play.scene.create_canary("maint-worker2-1", "another/1").expect("created");
-    lossy(&mut play.scene);
+fn stale(sim: &mut Simulation) {
+    repair(sim);
+    sim.scene.create_canary("maint-worker2-1", "another/1").expect("created");
+    lossy(&mut sim.scene);
 }
 
 /// A request that had no answer takes effect after the run's end.
-fn comes_late(play: &mut Play) {
-    play.run_until(crate::api::Phase::Cancelled, 3);
-    mend(play);
-    play.scene.create_canary("maint-worker2-1", "uid-record/1").expect("created");
+fn comes_late(sim: &mut Simulation) {
+    sim.run_until(crate::api::Phase::Cancelled, 3);
+    repair(sim);
+    sim.scene.create_canary("maint-worker2-1", "uid-record/1").expect("created");
 }
 
 macro_rules! then {
@@ -106,44 +108,45 @@ const HEALED: &str = "started:info held:critical finished:info";
 /// Also played with a crash at every turn.
 #[rustfmt::skip]
 pub(super) const PASSES: &[Row] = &[
-    Row { name: "the canary passes", spec: program, setup: |scene| with(scene, Fate::Counts("Succeeded", 198)), events: &[], end: "Succeeded Proven", acts: then!(" create-canary uncordon delete-canary mark-proven remove-finalizer"), node: "schedulable", messages: "started:info finished:info", says: ", canary passed: DNS at 10.43.0.10:53 answered UDP 198/200 and TCP 200/200" },
+    Row { name: "the canary passes", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Counts("Succeeded", 198)), events: &[], end: "Succeeded Proven", effects: then!(" create-canary uncordon delete-canary mark-proven remove-finalizer"), node: "schedulable", messages: "started:info finished:info", text: ", canary passed: DNS at 10.43.0.10:53 answered UDP 198/200 and TCP 200/200" },
 ];
 
 #[rustfmt::skip]
 const ROWS: &[Row] = &[
-    Row { name: "losses hold, and green gates do not heal that", spec: program, setup: lossy, events: &[(Held, 1, mend)], end: "Held CanaryFailed", acts: ONCE, node: OURS, messages: HELD, says: "canary failed: DNS at 10.43.0.10:53 answered UDP 150/200" },
-    Row { name: "success with one loss too many", spec: program, setup: |scene| with(scene, Fate::Counts("Succeeded", 197)), events: &[], end: "Held CanaryFailed", acts: ONCE, node: OURS, messages: HELD, says: "UDP 197/200" },
-    Row { name: "success without a result", spec: program, setup: |scene| with(scene, Fate::Says("Succeeded", "{}")), events: &[], end: "Held CanaryFailed", acts: ONCE, node: OURS, messages: HELD, says: "no result" },
-    Row { name: "it cannot run", spec: program, setup: |scene| with(scene, Fate::Says("Failed", "exec format\n  error\n")), events: &[], end: "Held CanaryFailed", acts: ONCE, node: OURS, messages: HELD, says: "its pod is Failed (exec format error)" },
-    Row { name: "it never ends", spec: program, setup: stuck, events: &[], end: "Held CanaryTimedOut", acts: ONCE, node: OURS, messages: HELD, says: "its pod is Pending (ImagePullBackOff: no route)" },
-    Row { name: "it may not be created", spec: program, setup: refused, events: &[], end: "Held CanaryTimedOut", acts: then!(""), node: OURS, messages: HELD, says: "is deploy/canary applied?" },
-    Row { name: "it cannot be read", spec: program, setup: |scene| { well(scene); scene.cluster.unreadable.insert(SourceId::CanaryPods); }, events: &[], end: "Held CanaryTimedOut", acts: then!(""), node: OURS, messages: HELD, says: "could not be read" },
-    Row { name: "another pod of its name proves nothing", spec: program, setup: lossy, events: &[(Verifying, 0, stale)], end: "Held CanaryFailed", acts: then!(" delete-canary create-canary delete-canary"), node: OURS, messages: HELD, says: "UDP 150/200" },
-    Row { name: "resume tries anew, before the old pod is gone", spec: program, setup: lossy, events: &[(Held, 0, mend), (Held, 0, resume)], end: "Succeeded Proven", acts: SECOND_PASSES, node: "schedulable", messages: HEALED, says: "canary passed" },
-    Row { name: "resume, and it is stuck again", spec: program, setup: stuck, events: &[(Held, 1, resume)], end: "Held CanaryTimedOut", acts: then!(" create-canary delete-canary create-canary delete-canary"), node: OURS, messages: "started:info held:critical held:critical", says: "did not end in time" },
-    Row { name: "switched off alone it still holds", spec: program, setup: lossy, events: &[(Held, 0, |play| play.scene.settings.canary.enabled = false)], end: "Held CanaryFailed", acts: ONCE, node: OURS, messages: HELD, says: "canary failed" },
-    Row { name: "a new boot is tried anew", spec: program, setup: lossy, events: &[(Held, 1, mend), (Held, 0, power_loss)], end: "Succeeded Proven", acts: SECOND_PASSES, node: "schedulable", messages: "started:info held:critical finished:warning", says: "canary passed" },
-    Row { name: "also while it settles", spec: program, setup: well, events: &[(Settling, 0, |play| lossy(&mut play.scene)), (Settling, 0, power_loss)], end: "Held CanaryFailed", acts: then!(" create-canary uncordon delete-canary create-canary delete-canary"), node: "schedulable", messages: HELD, says: "No cordon of ours" },
-    Row { name: "accepted while it is at work", spec: program, setup: stuck, events: &[(Verifying, 8, resume_accept)], end: "Succeeded AcceptedUnproven", acts: then!(" create-canary uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info finished:warning", says: "canary called off" },
-    Row { name: "its node goes", spec: program, setup: stuck, events: &[(Verifying, 8, remove_node)], end: "Failed NodeReplaced", acts: then!(" create-canary delete-canary remove-finalizer"), node: "gone", messages: "started:info backed-out:warning", says: "is gone" },
-    Row { name: "its pod comes after the end", spec: program, setup: refused, events: &[(Held, 0, cancel_accept), (Held, 0, comes_late)], end: "Cancelled AcceptedUnproven", acts: then!(" uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info held:critical backed-out:warning", says: "unproven" },
-    Row { name: "none under a halt", spec: program, setup: well, events: &[(Verifying, 0, halt)], end: "Verifying ", acts: then!(""), node: OURS, messages: "started:info", says: "halted by anna" },
-    Row { name: "none while a gate is red", spec: program, setup: well, events: &[(Verifying, 0, break_pair)], end: "Held KubeletUnreachable", acts: then!(""), node: OURS, messages: HELD, says: "worker1" },
+    Row { name: "losses hold, and green gates do not heal that", spec: program, setup: lossy, events: &[(Held, 1, repair)], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "canary failed: DNS at 10.43.0.10:53 answered UDP 150/200" },
+    Row { name: "success with one loss too many", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Counts("Succeeded", 197)), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "UDP 197/200" },
+    Row { name: "success without a result", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Outputs("Succeeded", "{}")), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "no result" },
+    Row { name: "it cannot run", spec: program, setup: |scene| enable_canary(scene, CanaryBehavior::Outputs("Failed", "exec format\n  error\n")), events: &[], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "its pod is Failed (exec format error)" },
+    Row { name: "it never ends", spec: program, setup: stuck, events: &[], end: "Held CanaryTimedOut", effects: ONCE, node: OURS, messages: HELD, text: "its pod is Pending (ImagePullBackOff: no route)" },
+    Row { name: "it may not be created", spec: program, setup: refused, events: &[], end: "Held CanaryTimedOut", effects: then!(""), node: OURS, messages: HELD, text: "is deploy/canary applied?" },
+    Row { name: "it cannot be read", spec: program, setup: |scene| { passing(scene); scene.cluster.unreadable.insert(SourceId::CanaryPods); }, events: &[], end: "Held CanaryTimedOut", effects: then!(""), node: OURS, messages: HELD, text: "could not be read" },
+    Row { name: "another pod of its name proves nothing", spec: program, setup: lossy, events: &[(Verifying, 0, stale)], end: "Held CanaryFailed", effects: then!(" delete-canary create-canary delete-canary"), node: OURS, messages: HELD, text: "UDP 150/200" },
+    Row { name: "resume tries anew, before the old pod is gone", spec: program, setup: lossy, events: &[(Held, 0, repair), (Held, 0, resume)], end: "Succeeded Proven", effects: SECOND_PASSES, node: "schedulable", messages: HEALED, text: "canary passed" },
+    Row { name: "resume, and it is stuck again", spec: program, setup: stuck, events: &[(Held, 1, resume)], end: "Held CanaryTimedOut", effects: then!(" create-canary delete-canary create-canary delete-canary"), node: OURS, messages: "started:info held:critical held:critical", text: "did not end in time" },
+    Row { name: "switched off alone it still holds", spec: program, setup: lossy, events: &[(Held, 0, |sim| sim.scene.settings.canary.enabled = false)], end: "Held CanaryFailed", effects: ONCE, node: OURS, messages: HELD, text: "canary failed" },
+    Row { name: "a new boot is tried anew", spec: program, setup: lossy, events: &[(Held, 1, repair), (Held, 0, power_loss)], end: "Succeeded Proven", effects: SECOND_PASSES, node: "schedulable", messages: "started:info held:critical finished:warning", text: "canary passed" },
+    Row { name: "also while it settles", spec: program, setup: passing, events: &[(Settling, 0, |sim| lossy(&mut sim.scene)), (Settling, 0, power_loss)], end: "Held CanaryFailed", effects: then!(" create-canary uncordon delete-canary create-canary delete-canary"), node: "schedulable", messages: HELD, text: "No cordon of ours" },
+    Row { name: "accepted while it is at work", spec: program, setup: stuck, events: &[(Verifying, 8, resume_accept)], end: "Succeeded AcceptedUnproven", effects: then!(" create-canary uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info finished:warning", text: "canary called off" },
+    Row { name: "its node goes", spec: program, setup: stuck, events: &[(Verifying, 8, remove_node)], end: "Failed NodeReplaced", effects: then!(" create-canary delete-canary remove-finalizer"), node: "gone", messages: "started:info backed-out:warning", text: "is gone" },
+    Row { name: "its pod comes after the end", spec: program, setup: refused, events: &[(Held, 0, cancel_accept), (Held, 0, comes_late)], end: "Cancelled AcceptedUnproven", effects: then!(" uncordon delete-canary remove-finalizer"), node: "schedulable", messages: "started:info held:critical backed-out:warning", text: "unproven" },
+    Row { name: "none under a halt", spec: program, setup: passing, events: &[(Verifying, 0, halt)], end: "Verifying ", effects: then!(""), node: OURS, messages: "started:info", text: "halted by anna" },
+    Row { name: "none while a gate is red", spec: program, setup: passing, events: &[(Verifying, 0, break_path)], end: "Held KubeletUnreachable", effects: then!(""), node: OURS, messages: HELD, text: "worker1" },
 ];
 
 #[test]
-fn only_a_canary_that_passed_lets_the_run_go_on() {
+fn run_continues_only_after_the_canary_passes() {
     check(PASSES);
     check(ROWS);
 }
 
 #[test]
-fn its_pods_are_read_only_where_there_may_be_one() {
+fn canary_pods_are_read_only_when_one_may_exist() {
     for (enabled, phase, read) in [(false, Verifying, false), (true, Verifying, true), (true, Settling, true)] {
-        let mut play = Play::new(program());
-        play.scene.settings.canary.enabled = enabled;
-        play.run_until(phase, 0);
-        let wanted = crate::plan::wanted(play.scene.record.as_ref().expect("a record"), &play.scene.settings, None);
-        assert_eq!(wanted.sources.contains(&SourceId::CanaryPods), read, "{enabled} {phase}");
+        let mut sim = Simulation::new(program());
+        sim.scene.settings.canary.enabled = enabled;
+        sim.run_until(phase, 0);
+        let required =
+            crate::plan::required_facts(sim.scene.record.as_ref().expect("a record"), &sim.scene.settings, None);
+        assert_eq!(required.sources.contains(&SourceId::CanaryPods), read, "{enabled} {phase}");
     }
 }

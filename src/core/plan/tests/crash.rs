@@ -2,52 +2,52 @@
 //!
 //! The other order, an act whose status is lost, cannot be: a status is written before the acts that follow from it.
 
-use super::grant::ALONE;
+use super::grant::WITHOUT_EVENTS;
 use super::happy::ROWS;
-use super::play::{Crash, Play};
+use super::simulation::{Crash, Simulation};
 
-fn end_of(play: &mut Play) -> (String, String, Vec<String>, String) {
-    let status = play.status();
+fn end_of(sim: &mut Simulation) -> (String, String, Vec<String>, String) {
+    let status = sim.status();
     let kinds = status.outbox.iter().map(|entry| entry.kind.clone()).collect();
-    (status.phase.to_string(), status.outcome, kinds, play.scene.node_line())
+    (status.phase.to_string(), status.outcome, kinds, sim.scene.node_line())
 }
 
 /// The ways to die in a turn that asks for so many acts.
-fn ways(acts: usize) -> Vec<Crash> {
-    let mut ways = vec![Crash { acts_done: 0, before_write: true }];
-    ways.extend((0..=acts).map(|acts_done| Crash { acts_done, before_write: false }));
-    ways
+fn crash_points(acts: usize) -> Vec<Crash> {
+    let mut crashes = vec![Crash { effects_done: 0, before_write: true }];
+    crashes.extend((0..=acts).map(|acts_done| Crash { effects_done: acts_done, before_write: false }));
+    crashes
 }
 
 #[test]
-fn every_crash_ends_the_same() {
+fn result_is_the_same_after_any_crash() {
     let mut points = 0;
-    for row in ROWS.iter().filter(|row| row.events.is_empty()).chain(ALONE).chain(super::canary::PASSES) {
-        let mut whole = Play::new((row.spec)());
-        (row.setup)(&mut whole.scene);
+    for row in ROWS.iter().filter(|row| row.events.is_empty()).chain(WITHOUT_EVENTS).chain(super::canary::PASSES) {
+        let mut baseline = Simulation::new((row.spec)());
+        (row.setup)(&mut baseline.scene);
         let mut before = Vec::new();
         loop {
-            let at = whole.clone();
-            let goes_on = whole.turn();
+            let at = baseline.clone();
+            let continues = baseline.advance();
             // A turn that neither writes nor acts is the same as the one after it.
-            if let Some(acts) = whole.last {
+            if let Some(acts) = baseline.last {
                 before.push((at, acts));
             }
-            if !goes_on {
+            if !continues {
                 break;
             }
         }
-        let wanted = end_of(&mut whole);
+        let expected = end_of(&mut baseline);
         for (at, acts) in before {
-            for way in ways(acts) {
-                let mut play = at.clone();
-                play.crash = Some(way);
-                play.run();
-                let name = format!("{}: {way:?} at turn {}", row.name, at.turns);
-                assert_eq!(end_of(&mut play), wanted, "{name}\n{}", play.told());
-                assert!(play.done, "{name}");
-                play.assert_nothing_left(&name);
-                assert!(play.scene.pods_created.len() <= 1, "{name}: {:?}", play.scene.pods_created);
+            for crash in crash_points(acts) {
+                let mut sim = at.clone();
+                sim.crash = Some(crash);
+                sim.run();
+                let name = format!("{}: {crash:?} at turn {}", row.name, at.steps);
+                assert_eq!(end_of(&mut sim), expected, "{name}\n{}", sim.describe());
+                assert!(sim.done, "{name}");
+                sim.assert_nothing_left(&name);
+                assert!(sim.scene.pods_created.len() <= 1, "{name}: {:?}", sim.scene.pods_created);
                 points += 1;
             }
         }

@@ -6,10 +6,10 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::play::Play;
-use super::world::{Coming, Scene, TARGET, later};
+use super::simulation::Simulation;
+use super::world::{Scene, Scheduled, TARGET, later};
 use crate::api::record::KuredRecord;
-use crate::api::{Action, Asked, Document, GateId, Phase, Policy, QuestionSource, SourceId, names};
+use crate::api::{Action, Document, GateId, LastQuery, Phase, Policy, QueryOrigin, SourceId, names};
 
 pub(super) const LOCK: &str = names::ANNOTATION_KURED_LOCK;
 const GARBAGE: &str = "worker2";
@@ -18,8 +18,8 @@ const START_SECONDS: i64 = 31;
 
 /// What happens to kured next.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Next {
-    Look,
+pub(super) enum KuredEvent {
+    Check,
     Acquire(bool),
     DrainEnds,
     Uncordon,
@@ -28,7 +28,7 @@ pub(super) enum Next {
 
 /// What one process of kured is at.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-enum At {
+enum ProcessState {
     Idle,
     Busy,
     Off,
@@ -40,9 +40,9 @@ enum At {
 pub(super) struct Kured {
     pub period: i64,
     /// The sentinel file is there.
-    pub wants: bool,
+    pub needs_reboot: bool,
     /// And it is the one that we made.
-    pub made_by_us: bool,
+    pub sentinel_by_maint: bool,
     /// It asks before it acts.
     pub gated: bool,
     /// Its questions come from an address that is not its own.
@@ -56,10 +56,10 @@ pub(super) struct Kured {
     pub restarts_draining: u32,
     pub commands_fail: u32,
     /// Somebody meddled with the node or the lock: between two looks of ours that cannot be prevented.
-    pub meddled: bool,
+    pub changed_externally: bool,
     /// How often it took its lock.
     pub acquired: u32,
-    at: At,
+    at: ProcessState,
     /// A look that fell due meanwhile.
     due: bool,
     process: u64,
@@ -70,8 +70,8 @@ impl Default for Kured {
     fn default() -> Self {
         Self {
             period: 20,
-            wants: true,
-            made_by_us: false,
+            needs_reboot: true,
+            sentinel_by_maint: false,
             gated: true,
             elsewhere: false,
             slow: 0,
@@ -79,9 +79,9 @@ impl Default for Kured {
             drains_fail: 0,
             restarts_draining: 0,
             commands_fail: 0,
-            meddled: false,
+            changed_externally: false,
             acquired: 0,
-            at: At::Idle,
+            at: ProcessState::Idle,
             due: false,
             process: 1,
             restarts: 0,
@@ -124,16 +124,16 @@ impl Scene {
         self.settings.gates.insert(GateId::Kured, Policy::Off);
         let first = later(self.now, 7);
         self.kured = Some(kured);
-        self.expect(first, Next::Look);
+        self.schedule(first, KuredEvent::Check);
     }
 
     pub(super) fn kured(&mut self) -> &mut Kured {
         self.kured.as_mut().expect("kured")
     }
 
-    fn expect(&mut self, at: Timestamp, next: Next) {
+    fn schedule(&mut self, at: Timestamp, next: KuredEvent) {
         let process = self.kured().process;
-        self.coming.push((at, Coming::Kured(next, process)));
+        self.scheduled.push((at, Scheduled::Kured(next, process)));
     }
 
     // --- its lock ---
@@ -156,30 +156,30 @@ impl Scene {
         self.lock().and_then(|text| serde_json::from_str(&text).ok()).unwrap_or_default()
     }
 
-    fn holds(&mut self) -> bool {
+    fn kured_holds_lock(&mut self) -> bool {
         self.lock_value()["nodeID"] == TARGET
     }
 
     // --- what it does ---
 
-    pub(super) fn kured_does(&mut self, at: Timestamp, next: Next, process: u64) {
-        if self.kured.as_ref().is_none_or(|kured| kured.process != process || kured.at == At::Off) {
+    pub(super) fn handle_kured_event(&mut self, at: Timestamp, next: KuredEvent, process: u64) {
+        if self.kured.as_ref().is_none_or(|kured| kured.process != process || kured.at == ProcessState::Off) {
             return;
         }
         match next {
-            Next::Look => {
+            KuredEvent::Check => {
                 let period = self.kured().period;
-                self.expect(later(at, period), Next::Look);
-                if self.kured().at == At::Idle { self.look(at) } else { self.kured().due = true }
+                self.schedule(later(at, period), KuredEvent::Check);
+                if self.kured().at == ProcessState::Idle { self.kured_check(at) } else { self.kured().due = true }
             }
-            Next::Acquire(unschedulable) => self.acquire(at, unschedulable),
-            Next::DrainEnds => self.drain_ends(at),
-            Next::Uncordon => {
+            KuredEvent::Acquire(unschedulable) => self.acquire(at, unschedulable),
+            KuredEvent::DrainEnds => self.drain_ends(at),
+            KuredEvent::Uncordon => {
                 self.cordon(TARGET, false, "kured");
                 self.idle(at);
             }
-            Next::Start => {
-                if self.holds() {
+            KuredEvent::Start => {
+                if self.kured_holds_lock() {
                     if self.lock_value()["metadata"]["unschedulable"] != true {
                         self.cordon(TARGET, false, "kured");
                     }
@@ -187,42 +187,42 @@ impl Scene {
                 }
                 self.idle(at);
                 let period = self.kured().period;
-                self.expect(later(at, period), Next::Look);
+                self.schedule(later(at, period), KuredEvent::Check);
             }
         }
     }
 
     /// A look that fell due while it was at work comes at once.
     fn idle(&mut self, at: Timestamp) {
-        self.kured().at = At::Idle;
+        self.kured().at = ProcessState::Idle;
         if std::mem::take(&mut self.kured().due) {
-            self.look(at);
+            self.kured_check(at);
         }
     }
 
-    fn look(&mut self, at: Timestamp) {
-        if !self.kured().wants {
+    fn kured_check(&mut self, at: Timestamp) {
+        if !self.kured().needs_reboot {
             return;
         }
         let unschedulable = self.find(TARGET).is_some_and(|node| node["spec"]["unschedulable"] == true);
-        if self.kured().gated && !self.answer(at) {
+        if self.kured().gated && !self.respond_to_query(at) {
             return;
         }
-        self.kured().at = At::Busy;
+        self.kured().at = ProcessState::Busy;
         let slow = self.kured().slow;
-        self.expect(later(at, slow), Next::Acquire(unschedulable));
+        self.schedule(later(at, slow), KuredEvent::Acquire(unschedulable));
         if slow == 0 {
-            self.coming.pop();
+            self.scheduled.pop();
             self.acquire(at, unschedulable);
         }
     }
 
     fn acquire(&mut self, at: Timestamp, unschedulable: bool) {
-        if self.world.of(SourceId::DaemonSets).is_empty() || (self.lock().is_some() && !self.holds()) {
+        if self.world.of(SourceId::DaemonSets).is_empty() || (self.lock().is_some() && !self.kured_holds_lock()) {
             // It could not be read, or is already held.
             return self.idle(at);
         }
-        if self.kured().gated && !self.kured().meddled {
+        if self.kured().gated && !self.kured().changed_externally {
             self.assert_may_go();
         }
         let entry = json!({
@@ -232,7 +232,7 @@ impl Scene {
         self.kured().acquired += 1;
         self.cordon(TARGET, true, "kured");
         let drain_for = self.kured().drain_for;
-        self.expect(later(at, drain_for), Next::DrainEnds);
+        self.schedule(later(at, drain_for), KuredEvent::DrainEnds);
     }
 
     /// What must hold when a kured that asks us takes its lock: all that its grant stood for.
@@ -262,11 +262,11 @@ impl Scene {
             // kured forgets the lock first, then uncordons whatever the lock said; the next look is due.
             kured.due = true;
             self.set_lock(None);
-            self.expect(later(at, 1), Next::Uncordon);
+            self.schedule(later(at, 1), KuredEvent::Uncordon);
         } else if once(&mut kured.restarts_draining) || once(&mut kured.commands_fail) {
             self.restart(at);
         } else {
-            self.coming.push((later(at, 1), Coming::NodeDown));
+            self.scheduled.push((later(at, 1), Scheduled::NodeDown));
         }
     }
 
@@ -276,27 +276,27 @@ impl Scene {
         kured.process += 1;
         kured.restarts += 1;
         kured.due = false;
-        kured.at = At::Busy;
+        kured.at = ProcessState::Busy;
         let restarts = kured.restarts;
         for pod in self.world.of(SourceId::TargetPods) {
             if pod["metadata"]["name"] == "kured-x" {
                 pod["status"]["containerStatuses"][0]["restartCount"] = json!(restarts);
             }
         }
-        self.expect(later(at, START_SECONDS), Next::Start);
+        self.schedule(later(at, START_SECONDS), KuredEvent::Start);
     }
 
     pub(super) fn kured_goes_down(&mut self) {
         if let Some(kured) = &mut self.kured {
-            kured.at = At::Off;
+            kured.at = ProcessState::Off;
         }
     }
 
     pub(super) fn kured_comes_back(&mut self, at: Timestamp) {
         if self.kured.is_some() {
             // The file is in a folder that a boot empties.
-            self.kured().wants = false;
-            self.kured().made_by_us = false;
+            self.kured().needs_reboot = false;
+            self.kured().sentinel_by_maint = false;
             self.restart(at);
         }
     }
@@ -304,8 +304,8 @@ impl Scene {
     // --- who answers it ---
 
     /// Whether it hears `go`; what it asked is written down as any replica does.
-    fn answer(&mut self, at: Timestamp) -> bool {
-        let names_target = self.holds();
+    fn respond_to_query(&mut self, at: Timestamp) -> bool {
+        let names_target = self.kured_holds_lock();
         let boot = self.find(TARGET).map(|node| node["status"]["nodeInfo"]["bootID"].clone()).unwrap_or_default();
         let elsewhere = self.kured().elsewhere;
         let Some(record) = &mut self.record else { return false };
@@ -320,15 +320,15 @@ impl Scene {
             && kured.closing.is_none()
             && !names_target;
         let annotations = record.metadata.annotations.get_or_insert_default();
-        let known = annotations.get(names::ANNOTATION_ASKED).and_then(|text| Asked::parse(text).ok());
+        let known = annotations.get(names::ANNOTATION_ASKED).and_then(|text| LastQuery::parse(text).ok());
         if known.is_none_or(|known| known.epoch != kured.ask_epoch || at >= later(known.at, 600)) {
-            let asked = Asked {
+            let query = LastQuery {
                 at,
                 answer: if go { "go".to_owned() } else { "wait".to_owned() },
                 epoch: kured.ask_epoch,
-                source: if elsewhere { QuestionSource::Elsewhere } else { QuestionSource::Kured },
+                source: if elsewhere { QueryOrigin::Elsewhere } else { QueryOrigin::Kured },
             };
-            annotations.insert(names::ANNOTATION_ASKED.to_owned(), serde_json::to_string(&asked).expect("JSON"));
+            annotations.insert(names::ANNOTATION_ASKED.to_owned(), serde_json::to_string(&query).expect("JSON"));
         }
         go
     }
@@ -336,39 +336,39 @@ impl Scene {
     /// kured heard `go` and has not got its lock yet.
     pub(super) fn is_under_way(&self) -> bool {
         let Some(kured) = &self.kured else { return false };
-        let takes =
-            |coming: &Coming| matches!(coming, Coming::Kured(Next::Acquire(_), process) if *process == kured.process);
-        kured.at != At::Off && self.coming.iter().any(|(_, coming)| takes(coming))
+        let takes = |coming: &Scheduled| matches!(coming, Scheduled::Kured(KuredEvent::Acquire(_), process) if *process == kured.process);
+        kured.at != ProcessState::Off && self.scheduled.iter().any(|(_, coming)| takes(coming))
     }
 
     /// When kured will next do something to its lock.
     pub(super) fn next_change_of_lock(&self) -> Option<Timestamp> {
         let granted = self.record.as_ref().and_then(|record| record.status.as_ref()?.intent.as_ref()).is_some();
-        let changes = |coming: &Coming| matches!(coming, Coming::Kured(next, _) if granted || *next != Next::Look);
-        self.coming.iter().filter(|(at, coming)| *at > self.now && changes(coming)).map(|(at, _)| *at).min()
+        let changes =
+            |coming: &Scheduled| matches!(coming, Scheduled::Kured(next, _) if granted || *next != KuredEvent::Check);
+        self.scheduled.iter().filter(|(at, coming)| *at > self.now && changes(coming)).map(|(at, _)| *at).min()
     }
 
     /// What is on its way arrives.
     pub(super) fn acquires_now(&mut self) {
         let now = self.now;
-        for (at, coming) in &mut self.coming {
-            if matches!(coming, Coming::Kured(Next::Acquire(_), _)) {
+        for (at, coming) in &mut self.scheduled {
+            if matches!(coming, Scheduled::Kured(KuredEvent::Acquire(_), _)) {
                 *at = now;
             }
         }
         self.tick();
     }
 
-    pub(super) fn looks_now(&mut self) {
+    pub(super) fn kured_checks_now(&mut self) {
         let now = self.now;
-        self.look(now);
+        self.kured_check(now);
     }
 
     /// Somebody asks in kured's name.
-    pub(super) fn forge_question(&mut self) {
+    pub(super) fn forge_query(&mut self) {
         let now = self.now;
         self.kured().elsewhere = true;
-        assert!(!self.answer(now));
+        assert!(!self.respond_to_query(now));
     }
 
     /// What is put back while kured may still take its lock on an old `go` would be rebooted uncordoned.
@@ -396,7 +396,7 @@ impl Scene {
         self.world.of(SourceId::TargetPods).push(pod);
         let remove = wanted_on.is_none();
         if same || remove {
-            self.coming.push((later(self.now, 3), Coming::Sentinel { remove, too_late: false }));
+            self.scheduled.push((later(self.now, 3), Scheduled::Sentinel { remove, too_late: false }));
         }
     }
 
@@ -415,66 +415,66 @@ impl Scene {
         }
         let kured = self.kured();
         if remove {
-            kured.wants &= !kured.made_by_us;
-            kured.made_by_us = false;
-        } else if !kured.wants && !too_late {
-            kured.wants = true;
-            kured.made_by_us = true;
+            kured.needs_reboot &= !kured.sentinel_by_maint;
+            kured.sentinel_by_maint = false;
+        } else if !kured.needs_reboot && !too_late {
+            kured.needs_reboot = true;
+            kured.sentinel_by_maint = true;
         }
     }
 }
 
 // --- events; where there is no kured nothing happens ---
 
-pub(super) fn wipe_lock(play: &mut Play) {
-    if play.scene.kured.is_some() {
-        play.scene.set_lock(None);
+pub(super) fn wipe_lock(sim: &mut Simulation) {
+    if sim.scene.kured.is_some() {
+        sim.scene.set_lock(None);
     }
 }
 
-pub(super) fn garble_lock(play: &mut Play) {
-    if play.scene.kured.is_some() {
-        play.scene.set_lock(Some(GARBAGE.to_owned()));
+pub(super) fn garble_lock(sim: &mut Simulation) {
+    if sim.scene.kured.is_some() {
+        sim.scene.set_lock(Some(GARBAGE.to_owned()));
     }
 }
 
-pub(super) fn clear_garbage(play: &mut Play) {
-    if play.scene.lock().as_deref() == Some(GARBAGE) {
-        play.scene.set_lock(None);
+pub(super) fn clear_garbage(sim: &mut Simulation) {
+    if sim.scene.lock().as_deref() == Some(GARBAGE) {
+        sim.scene.set_lock(None);
     }
 }
 
-pub(super) fn kured_restarts(play: &mut Play) {
-    let now = play.scene.now;
-    if play.scene.kured.as_ref().is_some_and(|kured| kured.at != At::Off) {
-        play.scene.restart(now);
+pub(super) fn kured_restarts(sim: &mut Simulation) {
+    let now = sim.scene.now;
+    if sim.scene.kured.as_ref().is_some_and(|kured| kured.at != ProcessState::Off) {
+        sim.scene.restart(now);
     }
 }
 
-fn change(play: &mut Play, change: fn(&mut Kured)) {
-    play.scene.kured.iter_mut().for_each(change);
+fn change(sim: &mut Simulation, change: fn(&mut Kured)) {
+    sim.scene.kured.iter_mut().for_each(change);
 }
 
-pub(super) fn kured_wants(play: &mut Play) {
-    change(play, |kured| kured.wants = true);
+pub(super) fn kured_needs_reboot(sim: &mut Simulation) {
+    change(sim, |kured| kured.needs_reboot = true);
 }
 
-pub(super) fn kured_wants_no_more(play: &mut Play) {
-    change(play, |kured| kured.wants = false);
+pub(super) fn kured_needs_no_reboot(sim: &mut Simulation) {
+    change(sim, |kured| kured.needs_reboot = false);
 }
 
-pub(super) fn kured_is_slow(play: &mut Play) {
-    change(play, |kured| kured.slow = 70);
+pub(super) fn kured_is_slow(sim: &mut Simulation) {
+    change(sim, |kured| kured.slow = 70);
 }
 
-pub(super) fn kured_is_quick(play: &mut Play) {
-    change(play, |kured| kured.slow = 0);
+pub(super) fn kured_is_quick(sim: &mut Simulation) {
+    change(sim, |kured| kured.slow = 0);
 }
 
-pub(super) fn kured_fails(play: &mut Play) {
-    change(play, |kured| kured.drains_fail += 1);
+pub(super) fn kured_fails(sim: &mut Simulation) {
+    change(sim, |kured| kured.drains_fail += 1);
 }
 
-pub(super) fn command_fails(play: &mut Play) {
-    change(play, |kured| kured.commands_fail += 1);
+pub(super) fn command_fails(sim: &mut Simulation) {
+    change(sim, |kured| kured.commands_fail += 1);
 }

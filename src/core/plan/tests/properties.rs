@@ -2,68 +2,69 @@
 
 use proptest::prelude::*;
 
-use super::canary::{Fate, WELL};
+use super::canary::{CanaryBehavior, PASSING};
 use super::kured::*;
-use super::play::Play;
+use super::simulation::Simulation;
 use super::table::*;
 use crate::api::record::{Maintenance, MaintenanceSpec};
 use crate::api::{Action, Phase, Trigger};
 use crate::gates::testing::mutations;
-use crate::plan::Act;
+use crate::plan::Effect;
 
 #[rustfmt::skip]
-const EVENTS: &[(&str, fn(&mut Play))] = &[
+const EVENTS: &[(&str, fn(&mut Simulation))] = &[
     ("halt", halt), ("garble halt", garble_halt), ("unhalt", unhalt), ("hold", hold), ("garble hold", garble_hold),
     ("release", release), ("cancel", cancel), ("cancel --accept", cancel_accept), ("resume", resume),
     ("resume --accept", resume_accept), ("delete", delete), ("replace node", replace_node),
     ("remove node", remove_node), ("uncordon", uncordon), ("recordon", recordon), ("power loss", power_loss),
     ("other down", other_down), ("other up", other_up), ("other cordoned", other_cordoned), ("lock", foreign_lock),
-    ("no lock", no_lock), ("break pair", break_pair), ("mend pair", mend_pair), ("blind", blind), ("sees", sees),
-    ("no DNS", no_dns), ("new leader", new_leader), ("claim", claim), ("done", say_done), ("a minute", a_minute),
+    ("no lock", no_lock), ("break pair", break_path), ("mend pair", repair_path), ("blind", reads_fail), ("sees", reads_recover),
+    ("no DNS", no_dns), ("new leader", new_leader), ("claim", claim), ("done", report_done), ("a minute", a_minute),
     ("wipe lock", wipe_lock), ("garble lock", garble_lock), ("kured restarts", kured_restarts),
-    ("kured wants", kured_wants), ("kured wants no more", kured_wants_no_more), ("kured is slow", kured_is_slow),
+    ("kured wants", kured_needs_reboot), ("kured wants no more", kured_needs_no_reboot), ("kured is slow", kured_is_slow),
     ("kured's drain fails", kured_fails), ("its command fails", command_fails),
 ];
 
 /// What may come between our last look and kured's lock.
-const MEDDLING: &[&str] = &["uncordon", "recordon", "replace node", "remove node", "wipe lock", "garble lock"];
+const EXTERNAL_CHANGES: &[&str] = &["uncordon", "recordon", "replace node", "remove node", "wipe lock", "garble lock"];
 
-const SPECS: &[fn() -> MaintenanceSpec] = &[
-    reboot,
-    by_hand,
-    restart,
-    program,
-    program_restart,
-    person,
-    idle_person,
-    nobody_waits,
-    by_kured,
-    by_kured_by_hand,
-];
+const SPECS: &[fn() -> MaintenanceSpec] =
+    &[reboot, manual, restart, program, program_restart, operator, idle_operator, unclaimed, by_kured, manual_by_kured];
 
 /// Everything is well again, and a person ends what is held.
-fn end_well(play: &mut Play) {
-    for heal in [unhalt, release, sees, other_up, no_lock, clear_garbage, mend_pair, kured_is_quick, kured_wants] {
-        heal(play);
+fn recover_and_finish(sim: &mut Simulation) {
+    for heal in [
+        unhalt,
+        release,
+        reads_recover,
+        other_up,
+        no_lock,
+        clear_garbage,
+        repair_path,
+        kured_is_quick,
+        kured_needs_reboot,
+    ] {
+        heal(sim);
     }
-    play.scene.cordon("worker3", false, "kubectl");
-    play.scene.cluster.away_for = Some(20);
-    play.run();
-    if play.phase() == Phase::Held {
+    sim.scene.cordon("worker3", false, "kubectl");
+    sim.scene.cluster.away_for = Some(20);
+    sim.run();
+    if sim.phase() == Phase::Held {
         // Another word than before, if there was one.
-        play.say(|spec| {
-            spec.cancel = super::play::word(true).map(|word| crate::api::record::Word { by: "zoe".into(), ..word });
+        sim.edit_spec(|spec| {
+            spec.cancel = super::simulation::operator_command(true)
+                .map(|command| crate::api::record::OperatorCommand { by: "zoe".into(), ..command });
         });
-        play.run();
+        sim.run();
     }
-    if play.phase() == Phase::Pending {
-        cancel(play);
-        play.run();
+    if sim.phase() == Phase::Pending {
+        cancel(sim);
+        sim.run();
     }
-    if !play.done && play.phase().is_terminal() {
+    if !sim.done && sim.phase().is_terminal() {
         // It waits until an old go is spent: kured wants something once more, or somebody replaces its pod.
-        kured_restarts(play);
-        play.run();
+        kured_restarts(sim);
+        sim.run();
     }
 }
 
@@ -72,108 +73,109 @@ proptest! {
     #![proptest_config(crate::sample::properties(160))]
 
     #[test]
-    fn whatever_happens_it_ends_and_leaves_nothing(
+    fn every_run_ends_and_cleans_up(
         which in 0..SPECS.len(),
         cordoned in any::<bool>(),
         slow in any::<bool>(),
         kured in any::<bool>(),
         stays_away in any::<bool>(),
-        canary in proptest::option::of(proptest::sample::select(vec![WELL, Fate::Counts("Failed", 0), Fate::NeverPulls])),
+        canary in proptest::option::of(proptest::sample::select(vec![PASSING, CanaryBehavior::Counts("Failed", 0), CanaryBehavior::NeverPulls])),
         events in proptest::collection::vec((0..25_usize, 0..EVENTS.len()), 0..9),
     ) {
-        let mut play = Play::new(SPECS[which]());
+        let mut sim = Simulation::new(SPECS[which]());
         if cordoned && which == 1 {
-            theirs(&mut play.scene);
+            foreign_cordon(&mut sim.scene);
         }
         if slow {
-            play.scene.cluster.pods = super::world::Pods::GoAfter(15);
+            sim.scene.cluster.pods = super::world::Pods::GoAfter(15);
         }
         if let Some(fate) = canary {
-            super::canary::with(&mut play.scene, fate);
+            super::canary::enable_canary(&mut sim.scene, fate);
         }
         if stays_away {
-            stays_down(&mut play.scene);
+            stays_down(&mut sim.scene);
         }
         // With kured in the cluster, whoever acts.
         if kured || which >= 8 {
-            quiet_kured(&mut play.scene);
-            play.scene.kured().wants = which == 8;
+            quiet_kured(&mut sim.scene);
+            sim.scene.kured().needs_reboot = which == 8;
         }
         let mut held = false;
-        for (turns, event) in events {
-            for _ in 0..turns {
-                play.turn();
+        for (steps, event) in events {
+            for _ in 0..steps {
+                sim.advance();
             }
-            EVENTS[event].1(&mut play);
-            if let Some(kured) = &mut play.scene.kured {
-                kured.meddled |= MEDDLING.contains(&EVENTS[event].0);
+            EVENTS[event].1(&mut sim);
+            if let Some(kured) = &mut sim.scene.kured {
+                kured.changed_externally |= EXTERNAL_CHANGES.contains(&EVENTS[event].0);
             }
             held |= EVENTS[event].0.contains("hold");
         }
-        end_well(&mut play);
-        let phase = play.phase();
+        recover_and_finish(&mut sim);
+        let phase = sim.phase();
         // A wish without our finalizer can be deleted before anybody looks.
-        let gone = play.scene.record.is_none() && phase == Phase::Pending;
-        prop_assert!(phase.is_terminal() || gone, "ended {phase}: {}", play.told());
-        play.assert_nothing_left("random");
-        let line = play.scene.node_line();
-        prop_assert!(held || line != "cordoned by maint", "our cordon is left: {}", play.told());
-        let boots: std::collections::BTreeSet<&String> = play.scene.pods_created.iter().collect();
-        prop_assert_eq!(boots.len(), play.scene.pods_created.len(), "two acts on one boot");
+        let gone = sim.scene.record.is_none() && phase == Phase::Pending;
+        prop_assert!(phase.is_terminal() || gone, "ended {phase}: {}", sim.describe());
+        sim.assert_nothing_left("random");
+        let line = sim.scene.node_line();
+        prop_assert!(held || line != "cordoned by maint", "our cordon is left: {}", sim.describe());
+        let boots: std::collections::BTreeSet<&String> = sim.scene.pods_created.iter().collect();
+        prop_assert_eq!(boots.len(), sim.scene.pods_created.len(), "two acts on one boot");
     }
 }
 
 /// Acts that nothing takes back.
-fn irreversible(acts: &[Act]) -> Vec<&Act> {
-    acts.iter()
-        .filter(|act| matches!(act, Act::Evict(_) | Act::CreateActionPod { .. } | Act::Uncordon { .. }))
+fn irreversible(effects: &[Effect]) -> Vec<&Effect> {
+    effects
+        .iter()
+        .filter(|effect| matches!(effect, Effect::Evict(_) | Effect::CreateActionPod { .. } | Effect::Uncordon { .. }))
         .collect()
 }
 
 #[test]
-fn a_spoilt_record_never_makes_it_act() {
+fn corrupted_status_never_causes_an_irreversible_effect() {
     let mut tried = 0;
-    for spec in [reboot, restart, program, by_kured, by_kured_by_hand] {
-        let mut play = Play::new(spec());
-        play.records = true;
+    for spec in [reboot, restart, program, by_kured, manual_by_kured] {
+        let mut sim = Simulation::new(spec());
+        sim.records = true;
         if spec().action == Action::Kured {
-            quiet_kured(&mut play.scene);
-            play.scene.kured().wants = spec().trigger == Trigger::Unattended;
+            quiet_kured(&mut sim.scene);
+            sim.scene.kured().needs_reboot = spec().trigger == Trigger::Unattended;
             // Withdrawn once, so that what is kept of that is spoilt too.
-            play.run_until(Phase::Acting, 0);
-            play.until_granted();
-            no_dns(&mut play);
-            play.turn();
-            play.turn();
-            sees(&mut play);
+            sim.run_until(Phase::Acting, 0);
+            sim.until_granted();
+            no_dns(&mut sim);
+            sim.advance();
+            sim.advance();
+            reads_recover(&mut sim);
         }
         if spec().scope == "service-restart" {
-            no_reboot_needed(&mut play.scene);
+            no_reboot_needed(&mut sim.scene);
         }
-        play.run();
-        assert!(play.done);
+        sim.run();
+        assert!(sim.done);
         let mut seen = std::collections::BTreeSet::new();
-        for (record, facts, now) in play.statuses.clone() {
+        for (record, facts, now) in sim.statuses.clone() {
             let Some(status) = &record.status else { continue };
-            let whole = play.decide_at(&record, &facts, now);
-            let (acts, granted) = (whole.acts, whole.status.intent);
+            let intact = sim.decide_at(&record, &facts, now);
+            let (effects, granted) = (intact.effects, intact.status.intent);
             // One of a kind is enough: a phase with its acts.
-            let kinds: Vec<&str> = acts.iter().map(Act::as_str).collect();
+            let kinds: Vec<&str> = effects.iter().map(Effect::as_str).collect();
             if !seen.insert(format!("{} {kinds:?}", status.phase)) {
                 continue;
             }
             let document = serde_json::to_value(status).expect("JSON");
-            for (told, spoilt) in mutations(&document) {
-                let Ok(status) = serde_json::from_value(spoilt) else { continue };
-                let spoilt = Maintenance { status: Some(status), ..record.clone() };
-                let decided = play.decide_at(&spoilt, &facts, now);
+            for (mutation, corrupted) in mutations(&document) {
+                let Ok(status) = serde_json::from_value(corrupted) else { continue };
+                let corrupted = Maintenance { status: Some(status), ..record.clone() };
+                let decided = sim.decide_at(&corrupted, &facts, now);
                 let given = decided.status.intent.as_ref();
-                let before = spoilt.status.as_ref().and_then(|status| status.intent.as_ref());
+                let before = corrupted.status.as_ref().and_then(|status| status.intent.as_ref());
                 if record.spec.action == Action::Kured && granted.is_none() && given != before {
-                    assert_eq!(given, None, "{told}: granted, and not by the whole record");
+                    assert_eq!(given, None, "{mutation}: granted, and not by the whole record");
                 }
-                for act in irreversible(&decided.acts) {
-                    assert!(acts.contains(act), "{told}: {act:?} was not asked for by the whole record");
+                for effect in irreversible(&decided.effects) {
+                    assert!(effects.contains(effect), "{mutation}: {effect:?} was not asked for by the whole record");
                 }
                 tried += 1;
             }
@@ -183,33 +185,33 @@ fn a_spoilt_record_never_makes_it_act() {
 }
 
 #[test]
-fn a_boot_at_any_turn_leaves_no_sentinel() {
-    for turns in 0..16 {
-        let mut play = Play::new(by_kured_by_hand());
-        quiet_kured(&mut play.scene);
-        play.scene.kured().wants = false;
-        for _ in 0..turns {
-            play.turn();
+fn reboot_at_any_step_leaves_no_sentinel() {
+    for steps in 0..16 {
+        let mut sim = Simulation::new(manual_by_kured());
+        quiet_kured(&mut sim.scene);
+        sim.scene.kured().needs_reboot = false;
+        for _ in 0..steps {
+            sim.advance();
         }
-        power_loss(&mut play);
-        play.run();
-        end_well(&mut play);
-        play.assert_nothing_left(&format!("after {turns} turns"));
+        power_loss(&mut sim);
+        sim.run();
+        recover_and_finish(&mut sim);
+        sim.assert_nothing_left(&format!("after {steps} turns"));
     }
 }
 
 #[test]
-fn a_new_leader_that_finds_another_boot_and_no_lock_goes_on() {
-    let mut play = Play::new(program_restart());
-    quiet_kured(&mut play.scene);
-    play.scene.kured().wants = false;
-    for (turns, event) in [(8, blind as fn(&mut Play)), (0, new_leader), (8, wipe_lock)] {
-        for _ in 0..turns {
-            play.turn();
+fn new_leader_continues_after_a_reboot_and_a_lost_lock() {
+    let mut sim = Simulation::new(program_restart());
+    quiet_kured(&mut sim.scene);
+    sim.scene.kured().needs_reboot = false;
+    for (steps, event) in [(8, reads_fail as fn(&mut Simulation)), (0, new_leader), (8, wipe_lock)] {
+        for _ in 0..steps {
+            sim.advance();
         }
-        event(&mut play);
+        event(&mut sim);
     }
-    play.scene.kured().meddled = true;
-    end_well(&mut play);
-    play.assert_nothing_left("a new leader");
+    sim.scene.kured().changed_externally = true;
+    recover_and_finish(&mut sim);
+    sim.assert_nothing_left("a new leader");
 }

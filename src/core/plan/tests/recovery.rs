@@ -2,39 +2,43 @@
 
 use serde_json::json;
 
-use super::play::Play;
+use super::simulation::Simulation;
 use super::table::*;
 use super::world::Scene;
 use crate::api::Phase::{Draining, Failed, Held, Succeeded};
 use crate::api::SourceId;
-use crate::plan::wanted;
+use crate::plan::required_facts;
 
 #[test]
 fn a_workload_that_stays_down_holds_the_run_until_it_is_back() {
-    let rows: [(fn(&mut Scene), &str); 2] = [(healthy, "NotSettled"), (theirs, "WorkloadNotRecovered")];
+    let rows: [(fn(&mut Scene), &str); 2] = [(healthy, "NotSettled"), (foreign_cordon, "WorkloadNotRecovered")];
     for (setup, outcome) in rows {
-        let mut play = Play::new(by_hand());
-        setup(&mut play.scene);
-        let world = &mut play.scene.world;
+        let mut sim = Simulation::new(manual());
+        setup(&mut sim.scene);
+        let world = &mut sim.scene.world;
         *world.of(SourceId::WorkloadPods) = world.of(SourceId::TargetPods).clone();
         let set = json!({"metadata": {"name": "web", "namespace": "shop"}, "spec": {"replicas": 2}, "status": {}});
         world.of(SourceId::ReplicaSets).push(set);
-        play.run_until(Draining, 0);
-        let pods = std::mem::take(play.scene.world.of(SourceId::WorkloadPods));
-        play.run();
-        assert_eq!((play.phase(), play.status().outcome.as_str()), (Held, outcome));
-        assert!(play.status().message.contains("ReplicaSet shop/web has not recovered (0/2 Ready)"), "{}", play.told());
-        let read = wanted(play.scene.record.as_ref().unwrap(), &play.scene.settings, None).sources;
+        sim.run_until(Draining, 0);
+        let pods = std::mem::take(sim.scene.world.of(SourceId::WorkloadPods));
+        sim.run();
+        assert_eq!((sim.phase(), sim.status().outcome.as_str()), (Held, outcome));
+        assert!(
+            sim.status().message.contains("ReplicaSet shop/web has not recovered (0/2 Ready)"),
+            "{}",
+            sim.describe()
+        );
+        let read = required_facts(sim.scene.record.as_ref().unwrap(), &sim.scene.settings, None).sources;
         assert!(read.contains(&SourceId::WorkloadPods));
-        *play.scene.world.of(SourceId::WorkloadPods) = pods;
-        play.run_until(Succeeded, 0);
+        *sim.scene.world.of(SourceId::WorkloadPods) = pods;
+        sim.run_until(Succeeded, 0);
     }
 }
 
 #[test]
 fn nothing_is_evicted_until_the_workloads_are_recorded() {
-    let mut play = Play::new(reboot());
-    play.scene.cluster.unreadable.insert(SourceId::ReplicaSets);
-    play.run();
-    assert_eq!((play.phase(), play.act_line().as_str()), (Failed, "add-finalizer cordon uncordon remove-finalizer"));
+    let mut sim = Simulation::new(reboot());
+    sim.scene.cluster.unreadable.insert(SourceId::ReplicaSets);
+    sim.run();
+    assert_eq!((sim.phase(), sim.effect_line().as_str()), (Failed, "add-finalizer cordon uncordon remove-finalizer"));
 }

@@ -2,7 +2,7 @@
 
 use serde_json::json;
 
-use super::play::Play;
+use super::simulation::Simulation;
 use super::table::{power_loss, with_kured};
 use super::world::{TARGET, UID};
 use crate::api::record::Maintenance;
@@ -15,13 +15,13 @@ macro_rules! stored {
 }
 
 /// The run in this phase under a new leader, on a drained node that matches what it recorded.
-fn upgraded(records: &str, phase: Phase) -> Play {
+fn upgraded(records: &str, phase: Phase) -> Simulation {
     let mut records = records.lines().map(|line| serde_json::from_str::<Maintenance>(line).unwrap());
     let mut record = records.find(|record| record.phase() == phase).unwrap();
     (record.spec.node_name, record.metadata.uid) = (TARGET.to_owned(), Some(UID.to_owned()));
     let status = record.status.clone().unwrap();
-    let mut play = Play::new(record.spec.clone());
-    let scene = &mut play.scene;
+    let mut sim = Simulation::new(record.spec.clone());
+    let scene = &mut sim.scene;
     (scene.now, scene.term) = (status.step_started_at.as_ref().and_then(Time::instant).unwrap(), status.term + 1);
     scene.record = Some(record);
     scene.world.of(SourceId::TargetPods).clear();
@@ -31,28 +31,28 @@ fn upgraded(records: &str, phase: Phase) -> Play {
         json!(if recorded.boot_id_after.is_empty() { recorded.boot_id_before } else { recorded.boot_id_after });
     scene.cordon(TARGET, true, names::FIELD_MANAGER);
     scene.annotate(TARGET, names::ANNOTATION_OWNER, Some(json!({"maintenance": UID, "term": status.term}).to_string()));
-    play
+    sim
 }
 
 #[test]
 fn stored_runs_are_continued_to_their_end() {
-    let rows: [(&str, Phase, fn(&mut Play)); 3] = [
+    let rows: [(&str, Phase, fn(&mut Simulation)); 3] = [
         (stored!("night-held"), Phase::Held, |_| {}),
         (stored!("observe-held-did-not-reboot"), Phase::Held, power_loss),
-        (stored!("orphaned-lock-in-flight"), Phase::Acting, |play| with_kured(&mut play.scene)),
+        (stored!("orphaned-lock-in-flight"), Phase::Acting, |sim| with_kured(&mut sim.scene)),
     ];
     for (records, phase, event) in rows {
-        let mut play = upgraded(records, phase);
-        let timeline = play.status().timeline;
-        event(&mut play);
-        play.run();
+        let mut sim = upgraded(records, phase);
+        let timeline = sim.status().timeline;
+        event(&mut sim);
+        sim.run();
         assert_eq!(
-            (play.status().outcome.as_str(), play.scene.node_line().as_str()),
+            (sim.status().outcome.as_str(), sim.scene.node_line().as_str()),
             ("Proven", "schedulable"),
             "{}",
-            play.told()
+            sim.describe()
         );
-        assert!(play.status().timeline.starts_with(&timeline));
-        play.assert_nothing_left(phase.as_str());
+        assert!(sim.status().timeline.starts_with(&timeline));
+        sim.assert_nothing_left(phase.as_str());
     }
 }

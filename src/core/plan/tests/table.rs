@@ -2,13 +2,13 @@
 
 use serde_json::json;
 
-use super::play::{Play, spec, word};
+use super::simulation::{Simulation, operator_command, spec};
 use super::world::{Pods, Scene, TARGET, later};
 use crate::api::record::MaintenanceSpec;
 use crate::api::{Phase, SourceId, names};
 
 /// Something that happens, when this phase has been seen for some turns.
-pub(super) type Event = (Phase, usize, fn(&mut Play));
+pub(super) type Event = (Phase, usize, fn(&mut Simulation));
 
 /// One row.
 pub(super) struct Row {
@@ -19,32 +19,32 @@ pub(super) struct Row {
     /// Phase and outcome.
     pub end: &'static str,
     /// The acts in order, repeated ones once.
-    pub acts: &'static str,
+    pub effects: &'static str,
     pub node: &'static str,
     pub messages: &'static str,
     /// A part of the last message or warning.
-    pub says: &'static str,
+    pub text: &'static str,
 }
 
 pub(super) fn check(rows: &[Row]) {
     for row in rows {
-        let mut play = Play::new((row.spec)());
-        (row.setup)(&mut play.scene);
-        for (phase, turns, event) in row.events {
-            play.run_until(*phase, *turns);
-            event(&mut play);
+        let mut sim = Simulation::new((row.spec)());
+        (row.setup)(&mut sim.scene);
+        for (phase, steps, event) in row.events {
+            sim.run_until(*phase, *steps);
+            event(&mut sim);
         }
-        play.run();
-        let status = play.status();
-        let end = if play.scene.record.is_none() {
-            format!("{} deleted", play.phase())
+        sim.run();
+        let status = sim.status();
+        let end = if sim.scene.record.is_none() {
+            format!("{} deleted", sim.phase())
         } else {
             format!("{} {}", status.phase, status.outcome)
         };
         let name = row.name;
-        let seen = (end.as_str(), play.act_line(), play.scene.node_line(), play.messages());
-        let wanted = (row.end, row.acts.to_owned(), row.node.to_owned(), row.messages.to_owned());
-        assert_eq!(seen, wanted, "{name}\n{}", play.told());
+        let actual = (end.as_str(), sim.effect_line(), sim.scene.node_line(), sim.messages());
+        let expected = (row.end, row.effects.to_owned(), row.node.to_owned(), row.messages.to_owned());
+        assert_eq!(actual, expected, "{name}\n{}", sim.describe());
         let texts: Vec<String> = status
             .outbox
             .iter()
@@ -52,10 +52,10 @@ pub(super) fn check(rows: &[Row]) {
             .chain(status.warnings.iter().cloned())
             .chain([status.message.clone()])
             .collect();
-        assert!(texts.iter().any(|text| text.contains(row.says)), "{name}: {texts:#?}");
-        if play.phase().is_terminal() {
-            assert!(play.done, "{name}: not done");
-            play.assert_nothing_left(name);
+        assert!(texts.iter().any(|text| text.contains(row.text)), "{name}: {texts:#?}");
+        if sim.phase().is_terminal() {
+            assert!(sim.done, "{name}: not done");
+            sim.assert_nothing_left(name);
         }
     }
 }
@@ -66,7 +66,7 @@ pub(super) fn reboot() -> MaintenanceSpec {
     spec("reboot", "pod")
 }
 
-pub(super) fn by_hand() -> MaintenanceSpec {
+pub(super) fn manual() -> MaintenanceSpec {
     MaintenanceSpec { trigger: "manual".into(), ..reboot() }
 }
 
@@ -80,7 +80,7 @@ pub(super) fn by_kured() -> MaintenanceSpec {
 }
 
 /// A person wants kured to reboot.
-pub(super) fn by_kured_by_hand() -> MaintenanceSpec {
+pub(super) fn manual_by_kured() -> MaintenanceSpec {
     MaintenanceSpec { trigger: "manual".into(), ..by_kured() }
 }
 
@@ -95,15 +95,15 @@ pub(super) fn program_restart() -> MaintenanceSpec {
 }
 
 /// A person is told to act.
-pub(super) fn person() -> MaintenanceSpec {
+pub(super) fn operator() -> MaintenanceSpec {
     MaintenanceSpec { command_waits: false, ..program() }
 }
 
-pub(super) fn idle_person() -> MaintenanceSpec {
-    MaintenanceSpec { reason: "nobody acts".into(), ..person() }
+pub(super) fn idle_operator() -> MaintenanceSpec {
+    MaintenanceSpec { reason: "nobody acts".into(), ..operator() }
 }
 
-pub(super) fn nobody_waits() -> MaintenanceSpec {
+pub(super) fn unclaimed() -> MaintenanceSpec {
     MaintenanceSpec { reason: "nobody waits".into(), ..program() }
 }
 
@@ -116,7 +116,7 @@ pub(super) fn with_kured(scene: &mut Scene) {
 }
 
 pub(super) fn quiet_kured(scene: &mut Scene) {
-    scene.install(|kured| kured.wants = false);
+    scene.install(|kured| kured.needs_reboot = false);
     scene.settings.kured.sentinel.image = "busybox@sha256:00".to_owned();
 }
 
@@ -136,115 +136,115 @@ pub(super) fn pods_stay(scene: &mut Scene) {
     scene.cluster.pods = Pods::Stay;
 }
 
-pub(super) fn theirs(scene: &mut Scene) {
+pub(super) fn foreign_cordon(scene: &mut Scene) {
     scene.cordon(TARGET, true, "kubectl");
 }
 
 // --- events ---
 
-pub(super) fn halt(play: &mut Play) {
+pub(super) fn halt(sim: &mut Simulation) {
     let halt = json!({"by": "anna", "reason": "storm", "since": "2026-11-30T00:00:00Z"}).to_string();
-    *play.scene.world.of(SourceId::ConfigMaps) =
+    *sim.scene.world.of(SourceId::ConfigMaps) =
         vec![json!({"metadata": {"name": "maint-control", "namespace": "maint"}, "data": {"halt": halt}})];
 }
 
-pub(super) fn garble_halt(play: &mut Play) {
-    halt(play);
-    play.scene.world.of(SourceId::ConfigMaps)[0]["data"]["halt"] = json!("{");
+pub(super) fn garble_halt(sim: &mut Simulation) {
+    halt(sim);
+    sim.scene.world.of(SourceId::ConfigMaps)[0]["data"]["halt"] = json!("{");
 }
 
-pub(super) fn unhalt(play: &mut Play) {
-    play.scene.world.of(SourceId::ConfigMaps).clear();
+pub(super) fn unhalt(sim: &mut Simulation) {
+    sim.scene.world.of(SourceId::ConfigMaps).clear();
 }
 
-pub(super) fn hold(play: &mut Play) {
+pub(super) fn hold(sim: &mut Simulation) {
     let hold = json!({"by": "anna", "reason": "disk"}).to_string();
-    play.scene.annotate(TARGET, names::ANNOTATION_HOLD, Some(hold));
+    sim.scene.annotate(TARGET, names::ANNOTATION_HOLD, Some(hold));
 }
 
-pub(super) fn garble_hold(play: &mut Play) {
-    play.scene.annotate(TARGET, names::ANNOTATION_HOLD, Some("yes please".into()));
+pub(super) fn garble_hold(sim: &mut Simulation) {
+    sim.scene.annotate(TARGET, names::ANNOTATION_HOLD, Some("yes please".into()));
 }
 
-pub(super) fn release(play: &mut Play) {
-    play.scene.annotate(TARGET, names::ANNOTATION_HOLD, None);
+pub(super) fn release(sim: &mut Simulation) {
+    sim.scene.annotate(TARGET, names::ANNOTATION_HOLD, None);
 }
 
-pub(super) fn cancel(play: &mut Play) {
-    play.say(|spec| spec.cancel = word(false));
+pub(super) fn cancel(sim: &mut Simulation) {
+    sim.edit_spec(|spec| spec.cancel = operator_command(false));
 }
 
-pub(super) fn cancel_accept(play: &mut Play) {
-    play.say(|spec| spec.cancel = word(true));
+pub(super) fn cancel_accept(sim: &mut Simulation) {
+    sim.edit_spec(|spec| spec.cancel = operator_command(true));
 }
 
-pub(super) fn resume(play: &mut Play) {
-    play.say(|spec| spec.resume = word(false));
+pub(super) fn resume(sim: &mut Simulation) {
+    sim.edit_spec(|spec| spec.resume = operator_command(false));
 }
 
-pub(super) fn resume_accept(play: &mut Play) {
-    play.say(|spec| spec.resume = word(true));
+pub(super) fn resume_accept(sim: &mut Simulation) {
+    sim.edit_spec(|spec| spec.resume = operator_command(true));
 }
 
-pub(super) fn delete(play: &mut Play) {
-    let now = k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(play.scene.now);
-    if let Some(record) = &mut play.scene.record {
+pub(super) fn delete(sim: &mut Simulation) {
+    let now = k8s_openapi::apimachinery::pkg::apis::meta::v1::Time(sim.scene.now);
+    if let Some(record) = &mut sim.scene.record {
         record.metadata.deletion_timestamp = Some(now);
         if record.metadata.finalizers.is_none() {
-            play.scene.record = None;
+            sim.scene.record = None;
         }
     }
 }
 
-pub(super) fn replace_node(play: &mut Play) {
-    if let Some(node) = play.scene.find(TARGET) {
+pub(super) fn replace_node(sim: &mut Simulation) {
+    if let Some(node) = sim.scene.find(TARGET) {
         node["metadata"]["uid"] = json!("uid-other");
         node["metadata"]["annotations"] = json!({});
         node["metadata"]["managedFields"] = json!([]);
         node["spec"] = json!({});
     }
-    play.scene.touch(TARGET);
+    sim.scene.touch(TARGET);
 }
 
-pub(super) fn remove_node(play: &mut Play) {
-    play.scene.world.of(SourceId::Nodes).retain(|node| node["metadata"]["name"] != TARGET);
+pub(super) fn remove_node(sim: &mut Simulation) {
+    sim.scene.world.of(SourceId::Nodes).retain(|node| node["metadata"]["name"] != TARGET);
 }
 
-pub(super) fn uncordon(play: &mut Play) {
-    play.scene.cordon(TARGET, false, "kubectl");
+pub(super) fn uncordon(sim: &mut Simulation) {
+    sim.scene.cordon(TARGET, false, "kubectl");
 }
 
-pub(super) fn recordon(play: &mut Play) {
-    uncordon(play);
-    play.scene.cordon(TARGET, true, "kubectl");
+pub(super) fn recordon(sim: &mut Simulation) {
+    uncordon(sim);
+    sim.scene.cordon(TARGET, true, "kubectl");
 }
 
-pub(super) fn power_loss(play: &mut Play) {
-    play.scene.boot();
+pub(super) fn power_loss(sim: &mut Simulation) {
+    sim.scene.boot();
 }
 
-pub(super) fn other_down(play: &mut Play) {
-    play.scene.set_ready("worker3", false);
+pub(super) fn other_down(sim: &mut Simulation) {
+    sim.scene.set_ready("worker3", false);
 }
 
-pub(super) fn other_up(play: &mut Play) {
-    play.scene.set_ready("worker3", true);
+pub(super) fn other_up(sim: &mut Simulation) {
+    sim.scene.set_ready("worker3", true);
 }
 
-pub(super) fn other_cordoned(play: &mut Play) {
-    play.scene.cordon("worker3", true, "kubectl");
+pub(super) fn other_cordoned(sim: &mut Simulation) {
+    sim.scene.cordon("worker3", true, "kubectl");
 }
 
-pub(super) fn foreign_lock(play: &mut Play) {
+pub(super) fn foreign_lock(sim: &mut Simulation) {
     let lock = json!({"nodeID": "worker3", "created": "2026-11-30T00:59:00Z", "TTL": 0}).to_string();
-    if play.scene.kured.is_some() {
+    if sim.scene.kured.is_some() {
         // A kured takes what is free, and nothing else.
-        if play.scene.lock().is_none() {
-            play.scene.set_lock(Some(lock));
+        if sim.scene.lock().is_none() {
+            sim.scene.set_lock(Some(lock));
         }
         return;
     }
-    *play.scene.world.of(SourceId::DaemonSets) = vec![json!({
+    *sim.scene.world.of(SourceId::DaemonSets) = vec![json!({
         "apiVersion": "apps/v1", "kind": "DaemonSet",
         "metadata": {
             "name": "kured", "namespace": "kube-system", "generation": 1,
@@ -255,54 +255,54 @@ pub(super) fn foreign_lock(play: &mut Play) {
     })];
 }
 
-pub(super) fn no_lock(play: &mut Play) {
-    if play.scene.kured.is_some() {
-        if play.scene.lock_value()["nodeID"] == "worker3" {
-            play.scene.set_lock(None);
+pub(super) fn no_lock(sim: &mut Simulation) {
+    if sim.scene.kured.is_some() {
+        if sim.scene.lock_value()["nodeID"] == "worker3" {
+            sim.scene.set_lock(None);
         }
         return;
     }
-    play.scene.world.of(SourceId::DaemonSets).clear();
+    sim.scene.world.of(SourceId::DaemonSets).clear();
 }
 
-pub(super) fn break_pair(play: &mut Play) {
-    play.scene.cluster.broken_pair = true;
+pub(super) fn break_path(sim: &mut Simulation) {
+    sim.scene.cluster.broken_path = true;
 }
 
-pub(super) fn mend_pair(play: &mut Play) {
-    play.scene.cluster.broken_pair = false;
+pub(super) fn repair_path(sim: &mut Simulation) {
+    sim.scene.cluster.broken_path = false;
 }
 
-pub(super) fn blind(play: &mut Play) {
+pub(super) fn reads_fail(sim: &mut Simulation) {
     let all = [SourceId::Nodes, SourceId::ConfigMaps, SourceId::TargetPods, SourceId::ActionPods, SourceId::Leases];
-    play.scene.cluster.unreadable.extend(all);
+    sim.scene.cluster.unreadable.extend(all);
 }
 
-pub(super) fn sees(play: &mut Play) {
-    play.scene.cluster.unreadable.clear();
+pub(super) fn reads_recover(sim: &mut Simulation) {
+    sim.scene.cluster.unreadable.clear();
 }
 
-pub(super) fn no_dns(play: &mut Play) {
-    play.scene.cluster.unreadable.insert(SourceId::EndpointSlices);
+pub(super) fn no_dns(sim: &mut Simulation) {
+    sim.scene.cluster.unreadable.insert(SourceId::EndpointSlices);
 }
 
-pub(super) fn new_leader(play: &mut Play) {
-    play.scene.term += 1;
+pub(super) fn new_leader(sim: &mut Simulation) {
+    sim.scene.term += 1;
 }
 
-pub(super) fn claim(play: &mut Play) {
-    play.say(|spec| spec.claimed = word(false));
+pub(super) fn claim(sim: &mut Simulation) {
+    sim.edit_spec(|spec| spec.claimed = operator_command(false));
 }
 
-pub(super) fn say_done(play: &mut Play) {
-    play.say(|spec| spec.action_done = word(false));
+pub(super) fn report_done(sim: &mut Simulation) {
+    sim.edit_spec(|spec| spec.action_done = operator_command(false));
 }
 
 /// Time in which nobody leads.
-pub(super) fn a_minute(play: &mut Play) {
-    play.scene.now = later(play.scene.now, 60);
+pub(super) fn a_minute(sim: &mut Simulation) {
+    sim.scene.now = later(sim.scene.now, 60);
 }
 
-pub(super) fn minutes(play: &mut Play) {
-    play.scene.now = later(play.scene.now, 240);
+pub(super) fn minutes(sim: &mut Simulation) {
+    sim.scene.now = later(sim.scene.now, 240);
 }

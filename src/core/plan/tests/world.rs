@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 use jiff::{SignedDuration, Timestamp};
 use serde_json::{Value, json};
 
-use super::kured::{Kured, Next};
+use super::kured::{Kured, KuredEvent};
 use crate::api::record::{Maintenance, MaintenanceSpec};
 use crate::api::{SourceId, names};
 use crate::config::Settings;
-use crate::drain::Answers;
+use crate::drain::EvictionHistory;
 use crate::election::Outage;
-use crate::facts::{Facts, FailureKind, Fill, Listed, Observation, Source, SourceSpec};
-use crate::gates::testing::{self, World, api_servers, controller_manager_lease, green_matrix, node_lease};
+use crate::facts::{Facts, FailureKind, ListSource, Listed, Observation, Source, SourceSpec};
+use crate::gates::testing::{self, World, api_servers, controller_manager_lease, healthy_matrix, node_lease};
 use crate::matrix::{CellVerdict, Readiness};
-use crate::plan::{OwnSeat, Rejection};
+use crate::plan::{LeaderPlacement, Rejection};
 
 pub(super) const TARGET: &str = "worker2";
 pub(super) const UID: &str = "uid-record";
@@ -45,10 +45,10 @@ pub(super) struct Cluster {
     pub rejects_pods: bool,
     pub unreadable: BTreeSet<SourceId>,
     /// A pair of the matrix that is red.
-    pub broken_pair: bool,
+    pub broken_path: bool,
     /// What writes to nodes answer.
     pub writes_fail: bool,
-    pub canary: super::canary::Fate,
+    pub canary: super::canary::CanaryBehavior,
 }
 
 impl Default for Cluster {
@@ -62,21 +62,21 @@ impl Default for Cluster {
             preflight_status: json!({"phase": "Succeeded"}),
             rejects_pods: false,
             unreadable: BTreeSet::new(),
-            broken_pair: false,
+            broken_path: false,
             writes_fail: false,
-            canary: super::canary::WELL,
+            canary: super::canary::PASSING,
         }
     }
 }
 
 /// Something that the world does by itself.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(super) enum Coming {
+pub(super) enum Scheduled {
     NodeDown,
     NodeBack,
     PodGone(usize),
     ActionEnds,
-    Kured(Next, u64),
+    Kured(KuredEvent, u64),
     Sentinel { remove: bool, too_late: bool },
 }
 
@@ -89,25 +89,25 @@ pub(super) struct Scene {
     pub record: Option<Maintenance>,
     pub now: Timestamp,
     pub term: i64,
-    pub coming: Vec<(Timestamp, Coming)>,
+    pub scheduled: Vec<(Timestamp, Scheduled)>,
     /// kured on the target, where there is one.
     pub kured: Option<Kured>,
     /// Boot IDs that action pods were created for.
     pub pods_created: Vec<String>,
-    pub answers: Answers,
+    pub answers: EvictionHistory,
     /// Records of other nodes, as the API has them.
     pub others: Vec<Value>,
     /// Where our own pod runs, where that is known.
-    pub seat: Option<OwnSeat>,
+    pub placement: Option<LeaderPlacement>,
     pub outage: Option<Outage>,
     pub rejection: Option<Rejection>,
     version: u64,
     boots: u64,
 }
 
-struct Seen<'a>(&'a Scene);
+struct SceneReader<'a>(&'a Scene);
 
-impl Fill for Seen<'_> {
+impl ListSource for SceneReader<'_> {
     fn list<S: Source>(&mut self, row: &SourceSpec) -> Listed<S> {
         let (scene, id) = (self.0, row.id);
         let at = scene.now;
@@ -155,12 +155,12 @@ impl Scene {
             record: Some(record),
             now: testing::now(),
             term: 1,
-            coming: Vec::new(),
+            scheduled: Vec::new(),
             kured: None,
             pods_created: Vec::new(),
-            answers: Answers::default(),
+            answers: EvictionHistory::default(),
             others: Vec::new(),
-            seat: None,
+            placement: None,
             outage: None,
             rejection: None,
             version: 1,
@@ -172,10 +172,10 @@ impl Scene {
 
     pub(super) fn facts(&mut self) -> Facts {
         self.refresh();
-        let mut seen = Seen(self);
+        let mut reader = SceneReader(self);
         let mut facts = Facts::default();
-        facts.fill(&mut seen);
-        facts.canary_pods = seen.list(&crate::facts::CanaryPod::SPEC);
+        facts.fill(&mut reader);
+        facts.canary_pods = reader.list(&crate::facts::CanaryPod::SPEC);
         let pods = |id| {
             if self.cluster.unreadable.contains(&id) {
                 return Observation::Failed { kind: FailureKind::Server, detail: "500".into(), at: self.now };
@@ -192,9 +192,9 @@ impl Scene {
         if let Observation::Known { at, .. } = &mut facts.api_servers {
             *at = self.now;
         }
-        let mut matrix = green_matrix();
+        let mut matrix = healthy_matrix();
         matrix.swept_at = self.now;
-        if self.cluster.broken_pair {
+        if self.cluster.broken_path {
             let cell = matrix.cells.iter_mut().find(|cell| cell.server == "worker1" && cell.node == TARGET);
             let cell = cell.expect("a cell");
             (cell.verdict, cell.detail) = (CellVerdict::Broken, "500 with Audit-Id".to_owned());
@@ -202,7 +202,7 @@ impl Scene {
         facts.matrix = Observation::Known { value: matrix, at: self.now };
         // Custom gates never hold here.
         for gate in &self.settings.custom {
-            let value = gate.http.iter().flat_map(|probe| probe.answer(503, b"")).collect();
+            let value = gate.http.iter().flat_map(|probe| probe.evaluate(503, b"")).collect();
             facts.custom.insert((gate.id, String::new()), Observation::Known { value, at: self.now });
         }
         facts
@@ -234,25 +234,25 @@ impl Scene {
     pub(super) fn tick(&mut self) {
         loop {
             // In the order of time, also what follows from one another.
-            let due = self.coming.iter().enumerate().filter(|(_, (at, _))| *at <= self.now);
+            let due = self.scheduled.iter().enumerate().filter(|(_, (at, _))| *at <= self.now);
             let Some((index, _)) = due.min_by_key(|(_, (at, _))| *at) else { return };
-            let (at, coming) = self.coming.remove(index);
-            match coming {
-                Coming::NodeDown => {
+            let (at, event) = self.scheduled.remove(index);
+            match event {
+                Scheduled::NodeDown => {
                     self.set_ready(TARGET, false);
                     self.kured_goes_down();
                     if let Some(away) = self.cluster.away_for {
-                        self.coming.push((later(at, away), Coming::NodeBack));
+                        self.scheduled.push((later(at, away), Scheduled::NodeBack));
                     }
                 }
-                Coming::NodeBack => self.boot_at(at),
-                Coming::Kured(next, process) => self.kured_does(at, next, process),
-                Coming::Sentinel { remove, too_late } => self.sentinel_pod_ends(remove, too_late),
-                Coming::PodGone(number) => {
+                Scheduled::NodeBack => self.boot_at(at),
+                Scheduled::Kured(next, process) => self.handle_kured_event(at, next, process),
+                Scheduled::Sentinel { remove, too_late } => self.sentinel_pod_ends(remove, too_late),
+                Scheduled::PodGone(number) => {
                     let uid = format!("uid-web-{number}");
                     self.world.of(SourceId::TargetPods).retain(|pod| pod["metadata"]["uid"] != json!(uid));
                 }
-                Coming::ActionEnds => self.end_action_pod(),
+                Scheduled::ActionEnds => self.end_action_pod(),
             }
         }
     }
@@ -273,8 +273,8 @@ impl Scene {
     fn boot_at(&mut self, at: Timestamp) {
         self.boots += 1;
         // The pod that makes the sentinel compares the boot ID when it runs, not when it is created.
-        for (_, coming) in &mut self.coming {
-            if let Coming::Sentinel { too_late, .. } = coming {
+        for (_, event) in &mut self.scheduled {
+            if let Scheduled::Sentinel { too_late, .. } = event {
                 *too_late = true;
             }
         }
@@ -293,11 +293,11 @@ impl Scene {
     }
 
     /// The act reached the node.
-    pub(super) fn acted(&mut self) {
+    pub(super) fn start_action(&mut self) {
         if let Some(after) = self.cluster.reboots_after {
-            self.coming.push((later(self.now, after), Coming::NodeDown));
+            self.scheduled.push((later(self.now, after), Scheduled::NodeDown));
         }
-        self.coming.push((later(self.now, 6), Coming::ActionEnds));
+        self.scheduled.push((later(self.now, 6), Scheduled::ActionEnds));
     }
 
     // --- nodes ---
@@ -315,11 +315,11 @@ impl Scene {
     }
 
     /// Sets or lifts a cordon as a field manager does: the field changes hands only where its value changes.
-    pub(super) fn cordon(&mut self, name: &str, wanted: bool, manager: &str) {
+    pub(super) fn cordon(&mut self, name: &str, unschedulable: bool, manager: &str) {
         let Some(node) = self.find(name) else { return };
         let is = node["spec"]["unschedulable"] == true;
-        if is != wanted {
-            if wanted {
+        if is != unschedulable {
+            if unschedulable {
                 node["spec"]["unschedulable"] = json!(true);
                 node["metadata"]["managedFields"] = json!([
                     {"manager": manager, "fieldsV1": {"f:spec": {"f:unschedulable": {}}}},

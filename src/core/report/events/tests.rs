@@ -48,7 +48,7 @@ fn lines(notes: &[EventNote]) -> Vec<String> {
 }
 
 #[test]
-fn a_phase_that_begins_is_told_of_the_run_and_of_the_node_and_once() {
+fn phase_change_creates_one_event_each_for_run_and_node() {
     let rows = [
         ("Pending", "MaintenanceWished Normal"),
         ("Cordoning", "MaintenanceStarted Normal"),
@@ -65,38 +65,38 @@ fn a_phase_that_begins_is_told_of_the_run_and_of_the_node_and_once() {
         ("Cancelled", "MaintenanceBackedOut Normal"),
     ];
     assert_eq!(rows.len(), Phase::ALL.len());
-    for (phase, wanted) in rows {
+    for (phase, expected) in rows {
         let new = status(phase, 7);
         let before = status("Other", 0);
-        let told = changes(&record(), Some(&before), &new);
-        assert_eq!(lines(&told), [format!("Maintenance {wanted} 1"), format!("Node {wanted} 1")], "{phase}");
-        assert_eq!(told, changes(&record(), None, &new), "{phase}: repeated, by whomever, it is the same");
+        let events = changes(&record(), Some(&before), &new);
+        assert_eq!(lines(&events), [format!("Maintenance {expected} 1"), format!("Node {expected} 1")], "{phase}");
+        assert_eq!(events, changes(&record(), None, &new), "{phase}: repeated, by whomever, it is the same");
         assert_eq!(changes(&record(), Some(&new), &new), [], "{phase}: nothing changed");
         let later = changes(&record(), None, &status(phase, 8));
-        assert_ne!(told[0].name, later[0].name, "{phase}: entered again it is another one");
-        assert_ne!(told[0].name, told[1].name);
-        assert_eq!(told[0].at, at(7));
+        assert_ne!(events[0].name, later[0].name, "{phase}: entered again it is another one");
+        assert_ne!(events[0].name, events[1].name);
+        assert_eq!(events[0].at, at(7));
     }
 }
 
 #[test]
-fn who_is_named_is_found_by_kubectl() {
+fn subjects_match_kubectl_lookups() {
     let mut new = status("Cordoning", 7);
-    let told = changes(&record(), None, &new);
+    let events = changes(&record(), None, &new);
     let who = |subject: &Subject| format!("{} {} {}", subject.kind, subject.name, subject.uid);
-    assert_eq!(who(&told[0].regarding), "Maintenance worker2-1 u-1");
-    assert_eq!(who(&told[1].regarding), "Node worker2 worker2", "without a uid the name, as the kubelet does");
+    assert_eq!(who(&events[0].regarding), "Maintenance worker2-1 u-1");
+    assert_eq!(who(&events[1].regarding), "Node worker2 worker2", "without a uid the name, as the kubelet does");
     assert_eq!(
-        (told[0].related.as_ref(), told[1].related.as_ref()),
-        (Some(&told[1].regarding), Some(&told[0].regarding))
+        (events[0].related.as_ref(), events[1].related.as_ref()),
+        (Some(&events[1].regarding), Some(&events[0].regarding))
     );
-    assert_eq!(told[1].namespace(), "default");
+    assert_eq!(events[1].namespace(), "default");
     new.node = Some(NodeRecord { uid: "n-2".into(), ..NodeRecord::default() });
     assert_eq!(who(&changes(&record(), None, &new)[1].regarding), "Node worker2 n-2");
 }
 
 #[test]
-fn each_gate_that_holds_a_run_up_is_told_under_its_own_reason_and_again_after_a_while() {
+fn each_blocking_gate_has_its_own_repeating_event() {
     let rows: &[(&str, i64, i64, usize)] = &[
         // Phase, seconds since it is blocked, count, Events.
         ("Pending", 0, 1, 4),
@@ -118,20 +118,20 @@ fn each_gate_that_holds_a_run_up_is_told_under_its_own_reason_and_again_after_a_
         ];
         let mut record = record();
         record.status = Some(status.clone());
-        let told = standing(&record, &status, at(*seconds));
-        assert_eq!(told.len(), *number, "{phase} {seconds}: {told:#?}");
-        let wanted = format!("Maintenance HPAScalingInactive Warning {count}");
-        assert!(*number == 0 || lines(&told)[0] == wanted, "{phase} {seconds}: {told:#?}");
-        let again = standing(&record, &status, at(*seconds + 1));
-        let names = |told: &[EventNote]| told.iter().map(|note| note.name.clone()).collect::<Vec<_>>();
-        assert_eq!(names(&told), names(&again), "{phase}: one series");
+        let events = blocking(&record, &status, at(*seconds));
+        assert_eq!(events.len(), *number, "{phase} {seconds}: {events:#?}");
+        let expected = format!("Maintenance HPAScalingInactive Warning {count}");
+        assert!(*number == 0 || lines(&events)[0] == expected, "{phase} {seconds}: {events:#?}");
+        let again = blocking(&record, &status, at(*seconds + 1));
+        let names = |events: &[EventNote]| events.iter().map(|note| note.name.clone()).collect::<Vec<_>>();
+        assert_eq!(names(&events), names(&again), "{phase}: one series");
         status.blocked_since = None;
-        assert_eq!(standing(&record, &status, at(*seconds)), [], "{phase}: it goes on");
+        assert_eq!(blocking(&record, &status, at(*seconds)), [], "{phase}: it goes on");
     }
 }
 
 #[test]
-fn a_halt_is_told_when_it_begins_and_when_it_ends() {
+fn halt_creates_events_at_start_and_end() {
     let halted_before = |phase: &str| MaintenanceStatus { halted_since: Some(Time::from(at(3))), ..status(phase, 0) };
     let halted_after =
         |phase: &str| MaintenanceStatus { findings: vec![finding("control", "block", "Halted")], ..status(phase, 0) };
@@ -146,13 +146,13 @@ fn a_halt_is_told_when_it_begins_and_when_it_ends() {
         ("it is still so", halted_after("Held"), halted_after("Held"), none.to_vec()),
         ("a wish: its gate says it", status("Pending", 0), halted_after("Pending"), none.to_vec()),
     ];
-    for (name, old, new, wanted) in rows {
-        assert_eq!(lines(&changes(&record(), Some(&old), &new)), wanted, "{name}");
+    for (name, old, new, expected) in rows {
+        assert_eq!(lines(&changes(&record(), Some(&old), &new)), expected, "{name}");
     }
 }
 
 #[test]
-fn what_is_told_fits() {
+fn events_respect_api_limits() {
     let mut new = status("Held", 7);
     new.message = "\u{e4}".repeat(2_000);
     let mut record = record();
@@ -171,11 +171,11 @@ fn what_is_told_fits() {
 }
 
 #[test]
-fn an_unreadable_key_is_told_where_the_config_map_is() {
-    let problem = Unreadable { key: "since", problem: "expected value".into(), text: "x".into(), replaced: false };
+fn unreadable_key_event_is_in_the_config_map_namespace() {
+    let problem = UnreadableKey { key: "since", problem: "expected value".into(), text: "x".into(), replaced: false };
     let note = unreadable(&problem, "maint", "cm-1", at(0));
     assert_eq!((note.namespace(), note.regarding.uid.as_str(), note.warning), ("maint", "cm-1", true));
     assert_eq!(note.note, "ConfigMap maint-state: data.since cannot be read: expected value; it stays as it is");
-    let other = Unreadable { text: "y".into(), ..problem };
+    let other = UnreadableKey { text: "y".into(), ..problem };
     assert_ne!(note.name, unreadable(&other, "maint", "cm-1", at(0)).name, "another text is another problem");
 }

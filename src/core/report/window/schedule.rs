@@ -2,7 +2,7 @@
 
 use jiff::{SignedDuration, Timestamp};
 
-use super::{WindowInput, is_ripe, name_of};
+use super::{WindowInput, is_ready_to_report, window_report_name};
 use crate::api::record::{MaintenanceReport, MaintenanceReportSpec, WindowSpan};
 use crate::api::{ReportKind, Time};
 use crate::config::Settings;
@@ -10,14 +10,14 @@ use crate::mutant;
 use crate::windows;
 
 /// How far back a missing report is still made: after that nobody waits for it.
-const BACK: SignedDuration = SignedDuration::from_hours(24);
+const LOOKBACK: SignedDuration = SignedDuration::from_hours(24);
 /// How long a report waits for a run that is still at work: a person at breakfast wants to know that much.
-const PATIENCE: SignedDuration = SignedDuration::from_hours(2);
+const MAX_DELAY: SignedDuration = SignedDuration::from_hours(2);
 
 /// The openings that ended within the last day, the oldest first.
 #[must_use]
 pub fn spans(settings: &Settings, now: Timestamp) -> Vec<WindowSpan> {
-    let from = now.saturating_sub(BACK).unwrap_or(now);
+    let from = now.saturating_sub(LOOKBACK).unwrap_or(now);
     let ended = windows::ended(&settings.windows, from, now);
     ended
         .into_iter()
@@ -31,17 +31,17 @@ pub fn spans(settings: &Settings, now: Timestamp) -> Vec<WindowSpan> {
 
 /// A report that nobody has begun yet.
 #[must_use]
-pub fn begun(span: &WindowSpan) -> MaintenanceReport {
+pub fn new_report(span: &WindowSpan) -> MaintenanceReport {
     let spec =
         MaintenanceReportSpec { kind: ReportKind::Window.to_string(), window: Some(span.clone()), accepted: None };
-    MaintenanceReport::new(&name_of(span), spec)
+    MaintenanceReport::new(&window_report_name(span), spec)
 }
 
 /// Whether the report of this opening is to be made now.
 #[must_use]
 pub fn is_due(input: &WindowInput<'_>) -> bool {
     let ended = input.span.ends_at.instant();
-    let patient = ended.is_some_and(|ended| input.now.duration_since(ended) < PATIENCE);
+    let can_wait = ended.is_some_and(|ended| input.now.duration_since(ended) < MAX_DELAY);
     mutant!(NeverReports => return false);
-    is_ripe(input) || !patient
+    is_ready_to_report(input) || !can_wait
 }

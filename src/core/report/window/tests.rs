@@ -13,7 +13,7 @@ fn span() -> WindowSpan {
 }
 
 /// A run that began at a time of the night and is, or ended, in this phase since 01:20.
-fn began(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenance {
+fn started_run(node: &str, time: &str, phase: &str, outcome: &str) -> Maintenance {
     let mut record = record(phase, |status| {
         outcome.clone_into(&mut status.outcome);
         "boot a -> b, matrix 9/9 -> 9/9".clone_into(&mut status.message);
@@ -52,7 +52,7 @@ fn finding(gate: &str, reason: &str, message: &str) -> FindingRecord {
     }
 }
 
-fn wish(node: &str, findings: Vec<FindingRecord>) -> Maintenance {
+fn request(node: &str, findings: Vec<FindingRecord>) -> Maintenance {
     let mut record = record("Pending", |status| {
         status.blocked_since = (!findings.is_empty()).then(|| "2026-11-30T02:00:00Z".into());
         status.findings = findings;
@@ -85,7 +85,7 @@ struct Row {
 }
 
 #[test]
-fn every_window_ends_with_a_verdict_that_names_who_and_why() {
+fn reports_a_verdict_with_nodes_and_reasons() {
     let rows = [
         Row {
             name: "a quiet night is told as well",
@@ -98,7 +98,7 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
         Row {
             name: "all done",
             mode: "auto",
-            records: vec![began("worker2", "01:10:00", "Succeeded", "Proven")],
+            records: vec![started_run("worker2", "01:10:00", "Succeeded", "Proven")],
             verdict: WindowVerdict::Done,
             message: "nightly-2026-11-30: 1 node maintained and proven (worker2)",
             lines: &["- worker2 Succeeded Proven in 00:10:00: boot a -> b, matrix 9/9 -> 9/9"],
@@ -106,7 +106,7 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
         Row {
             name: "an outage of DNS is told",
             mode: "auto",
-            records: vec![without_dns(began("worker2", "01:10:00", "Succeeded", "Proven"))],
+            records: vec![without_dns(started_run("worker2", "01:10:00", "Succeeded", "Proven"))],
             verdict: WindowVerdict::Done,
             message: "nightly-2026-11-30: 1 node maintained and proven (worker2)",
             lines: &[
@@ -117,9 +117,9 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
             name: "held first, then who waits",
             mode: "auto",
             records: vec![
-                began("worker1", "01:05:00", "Succeeded", "Proven"),
-                began("worker2", "01:15:00", "Held", "KubeletUnreachable"),
-                wish("worker3", vec![closed(), rebuilding()]),
+                started_run("worker1", "01:05:00", "Succeeded", "Proven"),
+                started_run("worker2", "01:15:00", "Held", "KubeletUnreachable"),
+                request("worker3", vec![closed(), rebuilding()]),
             ],
             verdict: WindowVerdict::Attention,
             message: "nightly-2026-11-30: 1 node held (worker2); 1 node maintained and proven (worker1); 1 node waiting (worker3)",
@@ -132,7 +132,7 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
         Row {
             name: "held since an earlier window",
             mode: "auto",
-            records: vec![began("worker2", "00:10:00", "Held", "NodeNotBack")],
+            records: vec![started_run("worker2", "00:10:00", "Held", "NodeNotBack")],
             verdict: WindowVerdict::Attention,
             message: "nightly-2026-11-30: 1 node held (worker2)",
             lines: &["- worker2 Held NodeNotBack in 05:50:00: boot a -> b, matrix 9/9 -> 9/9 (maint show worker2-1)"],
@@ -140,7 +140,7 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
         Row {
             name: "of an earlier window and over",
             mode: "auto",
-            records: vec![began("worker2", "00:10:00", "Failed", "DrainDeadline")],
+            records: vec![started_run("worker2", "00:10:00", "Failed", "DrainDeadline")],
             verdict: WindowVerdict::Quiet,
             message: "nightly-2026-11-30: nobody asked for anything",
             lines: &[],
@@ -149,8 +149,8 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
             name: "one went wrong, and what else waits is known by nothing but the closed window",
             mode: "auto",
             records: vec![
-                in_window(began("worker2", "01:15:00", "Failed", "DrainDeadline")),
-                wish("worker3", vec![closed()]),
+                in_window(started_run("worker2", "01:15:00", "Failed", "DrainDeadline")),
+                request("worker3", vec![closed()]),
             ],
             verdict: WindowVerdict::Attention,
             message: "nightly-2026-11-30: 1 node not maintained (worker2); 1 node waiting (worker3)",
@@ -163,8 +163,8 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
             name: "nothing went wrong in it",
             mode: "auto",
             records: vec![
-                in_window(began("worker2", "01:15:00", "Succeeded", "Proven")),
-                wish("worker3", vec![closed()]),
+                in_window(started_run("worker2", "01:15:00", "Succeeded", "Proven")),
+                request("worker3", vec![closed()]),
             ],
             verdict: WindowVerdict::Waiting,
             message: "nightly-2026-11-30: 1 node maintained and proven (worker2); 1 node waiting (worker3)",
@@ -176,7 +176,7 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
         Row {
             name: "only the turn did not come",
             mode: "auto",
-            records: vec![wish("worker3", vec![])],
+            records: vec![request("worker3", vec![])],
             verdict: WindowVerdict::Waiting,
             message: "nightly-2026-11-30: 1 node waiting (worker3)",
             lines: &["- worker3 waits: was never judged"],
@@ -184,7 +184,7 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
         Row {
             name: "observe: what would have been done",
             mode: "observe",
-            records: vec![wish("worker1", vec![observed()]), wish("worker3", vec![observed(), rebuilding()])],
+            records: vec![request("worker1", vec![observed()]), request("worker3", vec![observed(), rebuilding()])],
             verdict: WindowVerdict::Observed,
             message: "nightly-2026-11-30: mode observe keeps kured waiting since 2026-11-30T01:00:00Z: would have begun with worker1; 1 node waiting (worker3)",
             lines: &[
@@ -204,7 +204,7 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
     for row in rows {
         let span = span();
         let input = WindowInput { span: &span, mode: row.mode, records: &row.records, term: 3, now: at("06:00:00") };
-        assert!(is_ripe(&input), "{}", row.name);
+        assert!(is_ready_to_report(&input), "{}", row.name);
         let mut report = MaintenanceReport::default();
         report.metadata.uid = Some("u-9".into());
         let status = window_report(&input, &report);
@@ -223,7 +223,7 @@ fn every_window_ends_with_a_verdict_that_names_who_and_why() {
 }
 
 #[test]
-fn a_report_waits_for_what_is_at_work_and_not_for_what_is_held() {
+fn waits_for_runs_in_progress_but_not_for_held_runs() {
     let rows = [
         ("Settling", "01:10:00", false),
         ("BackingOut", "01:10:00", false),
@@ -232,18 +232,18 @@ fn a_report_waits_for_what_is_at_work_and_not_for_what_is_held() {
         ("Settling", "00:10:00", true),
         ("Pending", "01:10:00", true),
     ];
-    for (phase, time, ripe) in rows {
-        let records = [began("worker2", time, phase, "")];
+    for (phase, time, ready) in rows {
+        let records = [started_run("worker2", time, phase, "")];
         let span = span();
         let input = WindowInput { span: &span, mode: "auto", records: &records, term: 3, now: at("06:00:00") };
-        assert_eq!(is_ripe(&input), ripe, "{phase} since {time}");
+        assert_eq!(is_ready_to_report(&input), ready, "{phase} since {time}");
     }
 }
 
 #[test]
-fn a_report_of_thousands_stays_small() {
+fn stays_small_with_thousands_of_requests() {
     let records: Vec<Maintenance> =
-        (0..3000).map(|number| wish(&format!("node-{number:04}"), vec![rebuilding()])).collect();
+        (0..3000).map(|number| request(&format!("node-{number:04}"), vec![rebuilding()])).collect();
     let span = span();
     let input = WindowInput { span: &span, mode: "auto", records: &records, term: 3, now: at("06:00:00") };
     let status = window_report(&input, &MaintenanceReport::default());

@@ -3,9 +3,9 @@
 use jiff::{SignedDuration, Timestamp};
 use proptest::prelude::*;
 
-use super::super::{Opening, WindowState, next_openings, state};
+use super::super::{Occurrence, WindowState, next_occurrences, state};
 use super::{HOUR, at};
-use crate::config::{Length, TimeOfDay, Weekday, Window};
+use crate::config::{TimeOfDay, Weekday, Window, WindowDuration};
 
 /// Zones whose clocks change in different ways: never, by an hour in both hemispheres, by half an hour, around
 /// midnight, by a whole day.
@@ -32,7 +32,7 @@ fn any_window() -> impl Strategy<Value = Window> {
     let days = prop::sample::subsequence(Weekday::ALL.to_vec(), 1..=7);
     let length = prop_oneof![(1_i64..=24 * 60).boxed(), (1_i64..=7 * 24 * 60).boxed()];
     let close = prop_oneof![
-        length.prop_map(|minutes| (Some(Length::from_minutes(minutes)), None)),
+        length.prop_map(|minutes| (Some(WindowDuration::from_minutes(minutes)), None)),
         any_time().prop_map(|end| (None, Some(end))),
     ];
     (days, any_time(), close, prop::sample::select(&ZONES[..])).prop_filter_map(
@@ -58,7 +58,7 @@ proptest! {
 
     /// By the definition, from the days alone: open at T if some day's opening began not after T and ends after it.
     #[test]
-    fn it_is_open_exactly_when_the_definition_says_so(
+    fn open_state_matches_the_definition(
         windows in prop::collection::vec(any_window(), 0..4),
         now in any_now(),
     ) {
@@ -86,7 +86,7 @@ proptest! {
     /// A stretch has one beginning and one end, whenever it is asked; outside it the next opening is where it is open
     /// again, and not a second earlier.
     #[test]
-    fn states_and_openings_agree(windows in prop::collection::vec(any_window(), 1..4), now in any_now()) {
+    fn states_and_occurrences_agree(windows in prop::collection::vec(any_window(), 1..4), now in any_now()) {
         let second = SignedDuration::from_secs(1);
         let is_open = |at: Timestamp| matches!(state(&windows, HOUR, at), WindowState::Open(_));
         match state(&windows, HOUR, now) {
@@ -110,7 +110,7 @@ proptest! {
             }
             WindowState::Closed(closed) => {
                 let next = closed.next.expect("a window opens again");
-                let listed = next_openings(&windows, now, 1);
+                let listed = next_occurrences(&windows, now, 1);
                 prop_assert_eq!(Some(&next), listed.first());
                 prop_assert!(next.starts_at > now && is_open(next.starts_at) && !is_open(next.starts_at - second));
                 if let Some(last) = closed.last {
@@ -123,20 +123,20 @@ proptest! {
     /// Later is never earlier: openings are sorted, all lie ahead, have ids of their own, and follow each other the
     /// same way whichever instant is asked.
     #[test]
-    fn openings_are_monotone(
+    fn occurrences_are_monotonic(
         window in any_window(),
         now in any_now(),
         wait in 1_i64..2_000_000,
     ) {
         let windows = [window];
-        let found = next_openings(&windows, now, 5);
+        let found = next_occurrences(&windows, now, 5);
         prop_assert_eq!(found.len(), 5);
         prop_assert!(found.iter().all(|opening| opening.starts_at > now && opening.ends_at > opening.starts_at));
         prop_assert!(found.is_sorted_by_key(|opening| opening.starts_at));
-        let ids: std::collections::BTreeSet<String> = found.iter().map(Opening::id).collect();
+        let ids: std::collections::BTreeSet<String> = found.iter().map(Occurrence::id).collect();
         prop_assert_eq!(ids.len(), 5);
         let later = now + SignedDuration::from_secs(wait);
-        let after = next_openings(&windows, later, 5);
+        let after = next_occurrences(&windows, later, 5);
         prop_assert!(after[0].starts_at >= found[0].starts_at);
         for opening in found.iter().filter(|opening| opening.starts_at > later) {
             prop_assert!(after.contains(opening), "{} is forgotten", opening.id());

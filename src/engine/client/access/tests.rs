@@ -6,7 +6,7 @@ use maint_core::matrix::Readiness;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
-use crate::observe::{Expected, Origin, ask_all};
+use crate::observe::{ExpectedServer, Origin, check_servers};
 use crate::testing::{TlsListener, client, install_crypto, refused, reply, status};
 
 const KUBECONFIG: &str = r#"
@@ -36,7 +36,7 @@ fn file(text: &str) -> tempfile::NamedTempFile {
 }
 
 #[tokio::test]
-async fn kubeconfigs_that_cannot_be_used_say_why_and_what_helps() {
+async fn unusable_kubeconfigs_report_cause_and_remedy() {
     install_crypto();
     let (good, rubbish, empty) = (file(KUBECONFIG), file("{ clusters: ["), file(""));
     let missing = PathBuf::from("/nowhere/kubeconfig");
@@ -74,16 +74,16 @@ async fn kubeconfigs_that_cannot_be_used_say_why_and_what_helps() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_first_question_tells_a_dead_cluster_from_a_strict_one() {
+async fn first_request_distinguishes_unreachable_from_restricted() {
     let clock = Clock::real();
-    let ask = async |reply: fn() -> crate::testing::Reply| {
-        ask_version("https://x", &client(move |_| reply()), &clock).await.err().map(|error| error.category())
+    let check = async |reply: fn() -> crate::testing::Reply| {
+        check_connection("https://x", &client(move |_| reply()), &clock).await.err().map(|error| error.category())
     };
-    assert_eq!(ask(|| reply(200, &[], "{}")).await, None);
-    assert_eq!(ask(|| status(403, "Forbidden", "no")).await, None, "the rest may be allowed");
-    assert_eq!(ask(|| status(401, "Unauthorized", "Unauthorized")).await, Some("forbidden"));
-    assert_eq!(ask(refused).await, Some("unreachable"));
-    assert_eq!(ask(crate::testing::silence).await, Some("unreachable"));
+    assert_eq!(check(|| reply(200, &[], "{}")).await, None);
+    assert_eq!(check(|| status(403, "Forbidden", "no")).await, None, "the rest may be allowed");
+    assert_eq!(check(|| status(401, "Unauthorized", "Unauthorized")).await, Some("forbidden"));
+    assert_eq!(check(refused).await, Some("unreachable"));
+    assert_eq!(check(crate::testing::no_response).await, Some("unreachable"));
 }
 
 #[test]
@@ -100,20 +100,20 @@ fn addresses_are_host_and_port() {
 
 #[test]
 fn every_client_has_limits_and_does_not_retry() {
-    let access = Access::of(Config::new("https://x:1".parse().expect("a URL"))).expect("verifies");
+    let access = Access::from_config(Config::new("https://x:1".parse().expect("a URL"))).expect("verifies");
     let Config { connect_timeout, read_timeout, reset_reader_on_write, default_retry, .. } = access.config;
     assert_eq!((connect_timeout, read_timeout), (Some(Duration::from_secs(5)), Some(Duration::from_secs(50))));
     assert!(reset_reader_on_write && !default_retry);
 }
 
 #[test]
-fn probes_take_none_of_our_own_credentials_along() {
+fn probes_do_not_use_the_main_credentials() {
     install_crypto();
     let mut config = Config::new("https://x:1".parse().expect("a URL"));
     config.auth_info.token = Some("ours".to_owned().into());
     config.auth_info.client_certificate = Some("/ours.crt".into());
     config.auth_info.impersonate = Some("somebody".into());
-    let access = Access::of(config).expect("verifies");
+    let access = Access::from_config(config).expect("verifies");
     for (row, other, file) in [
         ("anonymous", access.anonymous(), None),
         ("a file", access.with_token_file(Path::new("/probe/token")), Some("/probe/token")),
@@ -152,14 +152,15 @@ async fn readiness(root: Vec<u8>, address: &str, server_name: Option<&str>) -> R
     let mut config = Config::new("https://elsewhere.example:6443".parse().expect("a URL"));
     config.root_cert = Some(vec![root]);
     config.tls_server_name = server_name.map(str::to_owned);
-    let access = Access::of(config).expect("verifies");
-    let expected = Expected { name: "s1".into(), node: None, address: Some(address.to_owned()), origin: Origin::Label };
-    let asked = ask_all(&access, &Clock::real(), vec![expected]).await;
-    asked.into_iter().next().expect("one").server.readiness
+    let access = Access::from_config(config).expect("verifies");
+    let expected =
+        ExpectedServer { name: "s1".into(), node: None, address: Some(address.to_owned()), origin: Origin::Label };
+    let results = check_servers(&access, &Clock::real(), vec![expected]).await;
+    results.into_iter().next().expect("one").server.readiness
 }
 
 #[tokio::test]
-async fn certificates_are_verified_for_the_address_or_the_name_that_all_have() {
+async fn verifies_certificates_by_address_or_fallback_name() {
     let (root, address) = tls_server(&["127.0.0.1"]).await;
     assert_eq!(readiness(root, &address, None).await, Readiness::Ready, "the address is in it");
 
@@ -181,7 +182,7 @@ async fn certificates_are_verified_for_the_address_or_the_name_that_all_have() {
 }
 
 #[tokio::test]
-async fn where_the_configured_server_is_gone_another_one_is_asked_at_its_address() {
+async fn connects_to_another_server_when_the_configured_one_is_down() {
     let pem = |root: &[u8]| {
         use base64::Engine as _;
         let encoded = |bytes: &[u8]| base64::engine::general_purpose::STANDARD.encode(bytes);
@@ -202,7 +203,7 @@ async fn where_the_configured_server_is_gone_another_one_is_asked_at_its_address
         let (root, address) = tls_server(&[name]).await;
         let (options, _file) = options(&root);
         let gone = connect(&options, &clock).await.err().expect("nobody listens there");
-        assert!(matches!(gone, ClientError::Unreachable { .. }) && gone.may_pass(), "{gone}");
+        assert!(matches!(gone, ClientError::Unreachable { .. }) && gone.is_transient(), "{gone}");
         let (access, _) =
             connect_at(&options, &address, &clock).await.unwrap_or_else(|error| panic!("{name}: {error}"));
         assert_eq!(access.server(), "https://127.0.0.1:1/", "probes go where they went");
@@ -213,5 +214,5 @@ async fn where_the_configured_server_is_gone_another_one_is_asked_at_its_address
     let refused = connect_at(&options, &address, &clock).await.err().expect("a foreign certificate");
     assert!(matches!(refused, ClientError::Tls { .. }), "{refused}");
     let odd = connect_at(&options, "not an address", &clock).await.err().expect("no address");
-    assert!(!odd.may_pass(), "waiting does not help: {odd}");
+    assert!(!odd.is_transient(), "waiting does not help: {odd}");
 }

@@ -29,12 +29,16 @@ fn budget(cause: &str, retry: Option<i64>) -> Reply {
     reply
 }
 
-fn refused(budget: Option<&str>, message: &str, retry_after_seconds: Option<i64>) -> Answer {
-    Answer::RefusedByBudget { budget: budget.map(str::to_owned), message: message.to_owned(), retry_after_seconds }
+fn refused(budget: Option<&str>, message: &str, retry_after_seconds: Option<i64>) -> EvictionResponse {
+    EvictionResponse::RefusedByBudget {
+        budget: budget.map(str::to_owned),
+        message: message.to_owned(),
+        retry_after_seconds,
+    }
 }
 
 #[test]
-fn a_budget_is_told_from_a_server_that_sheds_load() {
+fn distinguishes_budgets_from_throttling() {
     let needs = "The disruption budget web needs 2 healthy pods and has 2 currently";
     let sync = "The disruption budget web does not allow evicting pods currently because it failed sync: foos.example.com does not implement the scale subresource";
     let wait = "The disruption budget web is still being processed by the server.";
@@ -55,21 +59,21 @@ fn a_budget_is_told_from_a_server_that_sheds_load() {
             status(403, "Forbidden", big, json!({"kind": "poddisruptionbudget", "group": "policy", "name": "web"})),
             refused(Some("web"), big, None),
         ),
-        ("load", plain(429, Some(1), overload), Answer::Throttled { retry_after_seconds: Some(1) }),
-        ("load without a time", plain(429, None, overload), Answer::Throttled { retry_after_seconds: None }),
+        ("load", plain(429, Some(1), overload), EvictionResponse::Throttled { retry_after_seconds: Some(1) }),
+        ("load without a time", plain(429, None, overload), EvictionResponse::Throttled { retry_after_seconds: None }),
         (
             "load in a Status",
             status(429, "TooManyRequests", "storage is (re)initializing", json!({"retryAfterSeconds": 3})),
-            Answer::Throttled { retry_after_seconds: Some(3) },
+            EvictionResponse::Throttled { retry_after_seconds: Some(3) },
         ),
     ];
-    for (row, reply, wanted) in rows {
-        assert_eq!(answer_of(&reply), wanted, "{row}");
+    for (row, reply, expected) in rows {
+        assert_eq!(classify_eviction(&reply), expected, "{row}");
     }
 }
 
 #[test]
-fn every_other_answer_is_told_by_its_cause() {
+fn classifies_other_responses_by_cause() {
     let success = json!({"kind": "Status", "apiVersion": "v1", "metadata": {}, "status": "Success", "code": 201});
     let accepted = |code| Reply {
         code,
@@ -113,19 +117,19 @@ fn every_other_answer_is_told_by_its_cause() {
         ("a redirect", plain(302, None, ""), "unknown"),
         ("a teapot", plain(418, None, ""), "unknown"),
     ];
-    for (row, reply, wanted) in rows {
-        assert_eq!(answer_of(&reply).category(), wanted, "{row}");
+    for (row, reply, expected) in rows {
+        assert_eq!(classify_eviction(&reply).category(), expected, "{row}");
     }
 }
 
 #[test]
-fn a_pod_that_is_no_longer_what_was_planned_is_not_asked_for() {
+fn skips_a_pod_that_differs_from_the_plan() {
     let eviction = Eviction {
         namespace: "default".to_owned(),
         name: "a".to_owned(),
         uid: "u".to_owned(),
         grace_seconds: None,
-        lane: maint_core::drain::Lane::Pod("u".to_owned()),
+        queue: maint_core::drain::EvictionQueue::Pod("u".to_owned()),
         origin: None,
         basis: String::new(),
     };
@@ -134,14 +138,18 @@ fn a_pod_that_is_no_longer_what_was_planned_is_not_asked_for() {
     ending["metadata"]["deletionTimestamp"] = json!("2026-11-30T02:00:00Z");
     let rows = [
         ("the same", Some(pod("u", "n1")), None),
-        ("gone", None, Some(Answer::Gone)),
-        ("a successor", Some(pod("v", "n1")), Some(Answer::UidConflict)),
-        ("on another node", Some(pod("u", "n2")), Some(Answer::UidConflict)),
-        ("without a uid", Some(json!({"metadata": {}, "spec": {"nodeName": "n1"}})), Some(Answer::UidConflict)),
-        ("ending", Some(ending), Some(Answer::Accepted)),
+        ("gone", None, Some(EvictionResponse::Gone)),
+        ("a successor", Some(pod("v", "n1")), Some(EvictionResponse::UidConflict)),
+        ("on another node", Some(pod("u", "n2")), Some(EvictionResponse::UidConflict)),
+        (
+            "without a uid",
+            Some(json!({"metadata": {}, "spec": {"nodeName": "n1"}})),
+            Some(EvictionResponse::UidConflict),
+        ),
+        ("ending", Some(ending), Some(EvictionResponse::Accepted)),
     ];
-    for (row, pod, wanted) in rows {
-        assert_eq!(compared(pod.as_ref(), "n1", &eviction), wanted, "{row}");
+    for (row, pod, expected) in rows {
+        assert_eq!(compare_with_plan(pod.as_ref(), "n1", &eviction), expected, "{row}");
     }
     // The key that guards it is the API's own, not Rust's: a wrong one is dropped without an error by a lenient server.
     assert_eq!(body(&eviction)["deleteOptions"], json!({"preconditions": {"uid": "u"}}));
@@ -151,17 +159,17 @@ fn a_pod_that_is_no_longer_what_was_planned_is_not_asked_for() {
 }
 
 #[test]
-fn grace_stands_beside_the_uid_where_the_configuration_says_one() {
+fn sends_the_configured_grace_period_with_the_uid() {
     let eviction = |grace_seconds| Eviction {
         namespace: "default".to_owned(),
         name: "a".to_owned(),
         uid: "u".to_owned(),
         grace_seconds,
-        lane: maint_core::drain::Lane::Pod("u".to_owned()),
+        queue: maint_core::drain::EvictionQueue::Pod("u".to_owned()),
         origin: None,
         basis: String::new(),
     };
     assert_eq!(body(&eviction(None))["deleteOptions"], json!({"preconditions": {"uid": "u"}}));
-    let wanted = json!({"preconditions": {"uid": "u"}, "gracePeriodSeconds": 5});
-    assert_eq!(body(&eviction(Some(5)))["deleteOptions"], wanted);
+    let expected = json!({"preconditions": {"uid": "u"}, "gracePeriodSeconds": 5});
+    assert_eq!(body(&eviction(Some(5)))["deleteOptions"], expected);
 }

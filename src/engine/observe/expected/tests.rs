@@ -51,7 +51,7 @@ fn shown(facts: &Facts, settings: &Settings) -> Vec<String> {
 }
 
 #[test]
-fn labels_settings_and_memory_name_them_and_the_slice_only_adds() {
+fn combines_labels_settings_stored_state_and_slice() {
     let plain = Settings::default();
     let mut named = Settings::default();
     named.control_plane.api_servers.insert("s1".to_owned(), "192.168.0.1:7443".to_owned());
@@ -110,7 +110,7 @@ fn labels_settings_and_memory_name_them_and_the_slice_only_adds() {
 }
 
 #[test]
-fn what_is_not_known_is_an_error() {
+fn fails_when_the_servers_cannot_be_determined() {
     let server = [node("s1", true, &["10.0.0.1"])];
     let mut unread = facts(&server, &[], &[]);
     unread.config_maps =

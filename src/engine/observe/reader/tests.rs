@@ -4,7 +4,9 @@ use maint_core::facts::{Node, Source, longhorn};
 use serde_json::json;
 
 use super::*;
-use crate::testing::{Reply, client, cut, env, json as answer, no_such_path, refused, reply, silence, status};
+use crate::testing::{
+    Reply, client, env, json as answer, no_response, no_such_path, refused, reply, status, truncated,
+};
 
 fn request(spec: &SourceSpec) -> PageRequest<'_> {
     PageRequest { spec, namespace: None, label_selector: None, field_selector: None, continue_token: None, limit: 500 }
@@ -16,7 +18,7 @@ async fn read(spec: &SourceSpec, reply: impl Fn() -> Reply + Send + Sync + 'stat
 }
 
 #[tokio::test(start_paused = true)]
-async fn answers_are_told_apart() {
+async fn classifies_list_errors() {
     type Row = (&'static str, fn() -> Reply, &'static str, &'static str);
     let rows: [Row; 20] = [
         ("CRD missing", no_such_path, "absent", "does not know this kind"),
@@ -66,9 +68,9 @@ async fn answers_are_told_apart() {
         ("500", || status(500, "", "etcdserver: request timed out"), "server", "HTTP 500: etcdserver"),
         ("503 in plain text", || reply(503, &[], "apiserver not ready"), "server", "HTTP 503: `apiserver not ready`"),
         ("redirect", || reply(302, &[("location", "/login")], ""), "server", "HTTP 302: ``"),
-        ("no answer", silence, "timeout", "no answer within 15 s"),
+        ("no answer", no_response, "timeout", "no answer within 15 s"),
         ("refused", refused, "transport", "refused"),
-        ("cut off", || cut(200, "{\"kind\":\"VolumeList\",\"items\":["), "transport", "HTTP 200, then cut off"),
+        ("cut off", || truncated(200, "{\"kind\":\"VolumeList\",\"items\":["), "transport", "HTTP 200, then cut off"),
         (
             "rubbish",
             || reply(200, &[], "<html>\u{1b}[31mlogin</html>"),
@@ -109,7 +111,7 @@ async fn a_built_in_kind_is_never_absent() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn lists_without_objects_are_lists() {
+async fn accepts_empty_lists() {
     for (row, items) in [("empty", json!([])), ("null, as Go writes a nil slice", json!(null))] {
         let body = json!({"kind": "VolumeList", "metadata": {"continue": ""}, "items": items});
         let page = read(&longhorn::Volume::SPEC, move || answer(200, &body)).await.expect(row);
@@ -118,7 +120,7 @@ async fn lists_without_objects_are_lists() {
 }
 
 #[test]
-fn the_request_asks_for_the_most_recent_state() {
+fn builds_list_paths_without_a_resource_version() {
     let pods = maint_core::facts::Pod::SPEC;
     let rows = [
         (request(&Node::SPEC), "/api/v1/nodes?limit=500"),
@@ -135,7 +137,7 @@ fn the_request_asks_for_the_most_recent_state() {
             "/api/v1/namespaces/..%2Fnodes%3Fx/pods?limit=500&labelSelector=k8s-app%3Dkube-dns",
         ),
     ];
-    for (request, wanted) in rows {
-        assert_eq!(path(&request), wanted);
+    for (request, expected) in rows {
+        assert_eq!(path(&request), expected);
     }
 }

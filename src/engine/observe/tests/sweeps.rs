@@ -3,7 +3,7 @@
 use super::*;
 
 #[tokio::test(start_paused = true)]
-async fn a_long_sweep_leaves_no_stale_fact_behind() {
+async fn refreshes_facts_after_a_long_sweep() {
     let nodes: Vec<Value> =
         (0..1_200).map(|index| node(&format!("n{index}"), (index == 0).then_some("10.0.0.1"))).collect();
     let (env, _owner) = env();

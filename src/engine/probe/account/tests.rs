@@ -4,46 +4,46 @@ use std::sync::Mutex as StdMutex;
 
 use super::*;
 use crate::client::{FailureClass, classify};
-use crate::testing::{client, env, json as answer, silence, status};
+use crate::testing::{client, env, json as answer, no_response, status};
 
 const PATH: &str = "/api/v1/namespaces/maint/serviceaccounts/maint-probe/token";
 
 /// What the API says to a TokenRequest.
 #[derive(Clone, Copy)]
-enum Says {
+enum TokenResponse {
     /// A token of this lifetime.
-    Yes(u64),
+    Granted(u64),
     Forbidden,
-    Nothing,
-    Rubbish,
+    Hang,
+    Malformed,
 }
 
 /// An account whose n-th request is answered by the n-th word (the last one counts on), and how many were sent.
-fn account(clock: &Clock, words: &'static [Says]) -> (Arc<AccountToken>, Arc<StdMutex<usize>>) {
+fn account(clock: &Clock, responses: &'static [TokenResponse]) -> (Arc<AccountToken>, Arc<StdMutex<usize>>) {
     let sent = Arc::new(StdMutex::new(0));
     let count = Arc::clone(&sent);
     let api = client(move |request| {
         assert_eq!((request.method(), request.uri().path()), (&Method::POST, PATH));
         let mut count = count.lock().expect("lock");
-        let word = words[(*count).min(words.len() - 1)];
+        let response = responses[(*count).min(responses.len() - 1)];
         *count += 1;
-        match word {
-            Says::Yes(seconds) => {
+        match response {
+            TokenResponse::Granted(seconds) => {
                 let token = format!("t{}", *count);
                 answer(201, &json!({"spec": {"expirationSeconds": seconds}, "status": {"token": token}}))
             }
-            Says::Forbidden => status(403, "Forbidden", "maint may not"),
-            Says::Nothing => silence(),
-            Says::Rubbish => answer(201, &json!({"status": {}})),
+            TokenResponse::Forbidden => status(403, "Forbidden", "maint may not"),
+            TokenResponse::Hang => no_response(),
+            TokenResponse::Malformed => answer(201, &json!({"status": {}})),
         }
     });
     (Arc::new(AccountToken::new(api, clock.clone(), "maint", "maint-probe")), sent)
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_is_asked_for_once_and_renewed_after_half_of_its_life() {
+async fn requests_a_token_once_and_renews_it_at_half_life() {
     let (env, _owner) = env();
-    let (token, sent) = account(&env.clock, &[Says::Yes(600)]);
+    let (token, sent) = account(&env.clock, &[TokenResponse::Granted(600)]);
     let many = futures_util::future::join_all((0..50).map(|_| token.bearer())).await;
     assert!(many.iter().all(|bearer| bearer.as_ref().is_ok_and(|bearer| bearer == "Bearer t1")));
     env.clock.sleep(Duration::from_secs(299)).await;
@@ -55,9 +55,9 @@ async fn a_token_is_asked_for_once_and_renewed_after_half_of_its_life() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn without_a_new_token_the_old_one_serves_to_its_end_and_then_nothing_does() {
+async fn uses_the_old_token_until_expiry_if_renewal_fails() {
     let (env, _owner) = env();
-    let (token, sent) = account(&env.clock, &[Says::Yes(600), Says::Forbidden]);
+    let (token, sent) = account(&env.clock, &[TokenResponse::Granted(600), TokenResponse::Forbidden]);
     assert!(token.bearer().await.is_ok());
     env.clock.sleep(Duration::from_secs(400)).await;
     assert_eq!(token.bearer().await.expect("the old one"), "Bearer t1");
@@ -69,48 +69,48 @@ async fn without_a_new_token_the_old_one_serves_to_its_end_and_then_nothing_does
 }
 
 #[tokio::test(start_paused = true)]
-async fn what_is_no_token_is_told_in_time() {
-    let rows: [(&str, &'static [Says], &str); 3] = [
-        ("forbidden", &[Says::Forbidden], "not allowed: maint may not"),
-        ("silence", &[Says::Nothing], "no answer within 3 s"),
-        ("rubbish", &[Says::Rubbish], "the answer has no status.token"),
+async fn reports_token_failures_before_the_readyz_timeout() {
+    let rows: [(&str, &'static [TokenResponse], &str); 3] = [
+        ("forbidden", &[TokenResponse::Forbidden], "not allowed: maint may not"),
+        ("silence", &[TokenResponse::Hang], "no answer within 3 s"),
+        ("rubbish", &[TokenResponse::Malformed], "the answer has no status.token"),
     ];
-    for (row, words, wanted) in rows {
+    for (row, responses, expected) in rows {
         let (env, _owner) = env();
-        let (token, sent) = account(&env.clock, words);
-        let begun = env.clock.instant();
+        let (token, sent) = account(&env.clock, responses);
+        let started = env.clock.instant();
         let many = futures_util::future::join_all((0..9).map(|_| token.bearer())).await;
-        assert!(env.clock.instant().duration_since(begun) < Duration::from_secs(5), "{row}: too late");
+        assert!(env.clock.instant().duration_since(started) < Duration::from_secs(5), "{row}: too late");
         for result in many {
             let error = result.expect_err(row).to_string();
-            assert!(error.ends_with(wanted), "{row}: {error}");
+            assert!(error.ends_with(expected), "{row}: {error}");
         }
         assert_eq!(*sent.lock().expect("lock"), 1, "{row}");
     }
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_token_that_is_not_taken_is_asked_for_anew_but_not_in_a_hurry() {
+async fn renews_a_rejected_token_after_a_delay() {
     let (env, _owner) = env();
-    let (token, sent) = account(&env.clock, &[Says::Yes(600)]);
+    let (token, sent) = account(&env.clock, &[TokenResponse::Granted(600)]);
     let server = client(|request| {
         let known = request.headers().get(AUTHORIZATION).is_some_and(|bearer| bearer != "Bearer t1");
         if known { answer(200, &json!({})) } else { status(401, "Unauthorized", "Unauthorized") }
     });
     let probing = with_token(server, &token);
-    let ask = || async {
+    let probe = || async {
         let request = http::Request::get("/readyz").body(Body::empty()).expect("a request");
         probing.send(request).await.expect("an answer").status().as_u16()
     };
-    assert_eq!((ask().await, ask().await, *sent.lock().expect("lock")), (401, 401, 1));
+    assert_eq!((probe().await, probe().await, *sent.lock().expect("lock")), (401, 401, 1));
     env.clock.sleep(Duration::from_secs(31)).await;
-    assert_eq!((ask().await, ask().await, *sent.lock().expect("lock")), (401, 200, 2));
+    assert_eq!((probe().await, probe().await, *sent.lock().expect("lock")), (401, 200, 2));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_missing_token_is_a_matter_of_credentials_and_nothing_is_sent() {
+async fn a_missing_token_is_a_credentials_failure() {
     let (env, _owner) = env();
-    let (token, _) = account(&env.clock, &[Says::Forbidden]);
+    let (token, _) = account(&env.clock, &[TokenResponse::Forbidden]);
     let probing = with_token(client(|_| panic!("it was sent")), &token);
     let request = http::Request::get("/readyz").body(Body::empty()).expect("a request");
     let failure = classify(&probing.send(request).await.expect_err("no token"));

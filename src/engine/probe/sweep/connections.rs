@@ -8,7 +8,7 @@ use tokio_rustls::server::TlsStream;
 
 use super::*;
 use crate::client::Access;
-use crate::observe::{Expected, Origin, ask_all};
+use crate::observe::{ExpectedServer, Origin, check_servers};
 use crate::testing::{TlsListener, env};
 
 const NODES: usize = 150;
@@ -16,10 +16,10 @@ const SWEEPS: usize = 2;
 
 /// What the server saw.
 #[derive(Default)]
-struct Seen {
+struct RequestCounts {
     requests: AtomicUsize,
     /// Requests on a connection that had carried one before.
-    on_used: AtomicUsize,
+    on_reused: AtomicUsize,
 }
 
 /// The head of a request; none at the end of the connection.
@@ -33,29 +33,29 @@ async fn head(stream: &mut TlsStream<tokio::net::TcpStream>) -> Option<String> {
 
 /// Answers one request as an API server does, the raw 404 of a kubelet without `Connection: close`. Whatever comes on the
 /// same connection then is taken and never answered: the worst case of a close that is on its way.
-async fn serve(mut stream: TlsStream<tokio::net::TcpStream>, seen: Arc<Seen>) {
+async fn serve(mut stream: TlsStream<tokio::net::TcpStream>, counts: Arc<RequestCounts>) {
     let Some(request) = head(&mut stream).await else { return };
-    seen.requests.fetch_add(1, Ordering::Relaxed);
-    let answer = if request.contains("/proxy/maint-probe ") {
+    counts.requests.fetch_add(1, Ordering::Relaxed);
+    let response = if request.contains("/proxy/maint-probe ") {
         "HTTP/1.1 404 Not Found\r\nContent-Length: 19\r\nContent-Type: text/plain\r\n\r\n404 page not found\n"
     } else {
         "HTTP/1.1 200 OK\r\nAudit-Id: 1\r\nContent-Length: 2\r\nContent-Type: text/plain\r\n\r\nok"
     };
-    if stream.write_all(answer.as_bytes()).await.is_ok() && head(&mut stream).await.is_some() {
-        seen.on_used.fetch_add(1, Ordering::Relaxed);
+    if stream.write_all(response.as_bytes()).await.is_ok() && head(&mut stream).await.is_some() {
+        counts.on_reused.fetch_add(1, Ordering::Relaxed);
     }
 }
 
 #[tokio::test]
-async fn no_probe_is_judged_on_a_connection_that_was_used_before() {
+async fn probes_never_reuse_a_connection() {
     let tls = TlsListener::bind(&["127.0.0.1"]).await;
     let mut config = kube::Config::new("https://elsewhere.example:6443".parse().expect("a URL"));
     config.root_cert = Some(vec![tls.root.clone()]);
     let expected =
-        Expected { name: "s1".into(), node: None, address: Some(tls.address.clone()), origin: Origin::Label };
-    let seen = Arc::new(Seen::default());
+        ExpectedServer { name: "s1".into(), node: None, address: Some(tls.address.clone()), origin: Origin::Label };
+    let counts = Arc::new(RequestCounts::default());
     let (env, _owner) = env();
-    let (tasks, into) = (env.tasks.clone(), Arc::clone(&seen));
+    let (tasks, into) = (env.tasks.clone(), Arc::clone(&counts));
     env.tasks.spawn(async move {
         loop {
             if let Some(stream) = tls.accept().await {
@@ -63,18 +63,18 @@ async fn no_probe_is_judged_on_a_connection_that_was_used_before() {
             }
         }
     });
-    let access = Access::of(config).expect("verifies");
+    let access = Access::from_config(config).expect("verifies");
     let clock = Clock::real();
-    let servers = ask_all(&access, &clock, vec![expected]).await;
+    let servers = check_servers(&access, &clock, vec![expected]).await;
     let nodes: Vec<String> = (0..NODES).map(|index| format!("node-{index}")).collect();
     let prober = Prober::new(clock);
     for sweep in 0..SWEEPS {
         let observed = prober.sweep(&servers, &nodes, None, 0).await;
         let matrix = observed.known().expect("swept");
-        let odd: Vec<&Cell> = matrix.cells.iter().filter(|cell| cell.verdict != CellVerdict::Green).collect();
-        assert!(odd.is_empty(), "sweep {sweep}: {} of {NODES} are not green, such as {:?}", odd.len(), odd[0]);
+        let failed: Vec<&Cell> = matrix.cells.iter().filter(|cell| cell.verdict != CellVerdict::Green).collect();
+        assert!(failed.is_empty(), "sweep {sweep}: {} of {NODES} are not green, such as {:?}", failed.len(), failed[0]);
     }
-    let on_used = seen.on_used.load(Ordering::Relaxed);
+    let on_used = counts.on_reused.load(Ordering::Relaxed);
     // One question whether the server is ready; of each cell a dial and the kubelet's health.
-    assert_eq!((seen.requests.load(Ordering::Relaxed), on_used), (1 + SWEEPS * NODES * 2, 0));
+    assert_eq!((counts.requests.load(Ordering::Relaxed), on_used), (1 + SWEEPS * NODES * 2, 0));
 }

@@ -8,7 +8,7 @@ use serde_json::{Value, json};
 
 use super::tests::server;
 use super::*;
-use crate::testing::{FakeServers, Request, env, healthy, reply, silence, status};
+use crate::testing::{FakeServers, Request, env, healthy, no_response, reply, status};
 
 /// The way from the API server to node `n`.
 #[derive(Default)]
@@ -18,14 +18,14 @@ struct Path {
     used: Option<Instant>,
 }
 
-struct Scene {
+struct Fixture {
     prober: Prober,
     server: ServerClient,
     path: Arc<Mutex<Path>>,
     boot_id: &'static str,
 }
 
-impl Scene {
+impl Fixture {
     /// Somebody else has just asked.
     fn new(clock: Clock) -> Self {
         let path = Arc::new(Mutex::new(Path { used: Some(clock.instant()), ..Path::default() }));
@@ -40,7 +40,7 @@ impl Scene {
                 return status(500, "", "Get \"https://n/containerLogs\": proxy error while dialing n, code 502");
             }
             path.used = Some(now);
-            if path.hangs { silence() } else { reply(200, &[("audit-id", "1")], "x") }
+            if path.hangs { no_response() } else { reply(200, &[("audit-id", "1")], "x") }
         });
         Self { prober, server: server(&fakes, "a"), path, boot_id: "first" }
     }
@@ -57,7 +57,8 @@ impl Scene {
         let status = json!({"nodeInfo": {"bootID": self.boot_id}});
         let nodes = self.listed(json!({"metadata": {"name": "n"}, "spec": {}, "status": status}));
         let (logs, columns) = (Logs::choose("probe", &pods, &nodes), ["n".to_owned(), "without-pod".to_owned()]);
-        let swept = self.prober.sweep_by(Some(&logs), std::slice::from_ref(&self.server), &columns, None, 0).await;
+        let swept =
+            self.prober.sweep_with_logs(Some(&logs), std::slice::from_ref(&self.server), &columns, None, 0).await;
         let matrix = swept.known().expect("swept");
         assert!(matches!(matrix.cells[1].verdict, Unknown | ServerDown), "{matrix:?}");
         (matrix.cells[0].verdict, self.prober.clock.now().duration_since(matrix.swept_at).as_secs())
@@ -65,35 +66,38 @@ impl Scene {
 }
 
 #[tokio::test(start_paused = true)]
-async fn it_waits_for_its_period_and_tells_the_age_of_what_it_repeats() {
-    let scene = Scene::new(env().0.clock);
-    assert_eq!([scene.after(0).await, scene.after(94).await], [(Unknown, 0); 2]);
-    assert_eq!(scene.prober.first_probe_in(), Some(Duration::from_secs(1)));
-    assert_eq!(scene.after(1).await, (Green, 0));
-    locked(&scene.path).cut = true;
-    assert_eq!([scene.after(94).await, scene.after(1).await], [(Green, 94), (Broken, 0)]);
-    locked(&scene.path).cut = false;
-    assert_eq!(scene.after(1).await, (Green, 0), "a failed dial leaves nothing to wait for");
+async fn waits_for_the_period_and_reports_the_age_of_cached_results() {
+    let fixture = Fixture::new(env().0.clock);
+    assert_eq!([fixture.after(0).await, fixture.after(94).await], [(Unknown, 0); 2]);
+    assert_eq!(fixture.prober.first_probe_in(), Some(Duration::from_secs(1)));
+    assert_eq!(fixture.after(1).await, (Green, 0));
+    locked(&fixture.path).cut = true;
+    assert_eq!([fixture.after(94).await, fixture.after(1).await], [(Green, 94), (Broken, 0)]);
+    locked(&fixture.path).cut = false;
+    assert_eq!(fixture.after(1).await, (Green, 0), "a failed dial leaves nothing to wait for");
 }
 
 #[tokio::test(start_paused = true)]
-async fn no_answer_outlives_the_boot_of_either_end() {
-    let mut scene = Scene::new(env().0.clock);
-    assert_eq!([scene.after(0).await.0, scene.after(95).await.0], [Unknown, Green]);
-    scene.boot_id = "second";
-    assert_eq!([scene.after(30).await.0, scene.after(65).await.0], [Unknown, Green]);
-    scene.server.server.readiness = Readiness::Unreachable { detail: "refused".to_owned() };
-    assert_eq!(scene.after(1).await.0, ServerDown);
-    scene.server.server.readiness = Readiness::Ready;
-    assert_eq!([scene.after(1).await.0, scene.after(93).await.0], [Unknown, Green]);
+async fn a_restart_of_either_end_discards_the_cached_result() {
+    let mut fixture = Fixture::new(env().0.clock);
+    assert_eq!([fixture.after(0).await.0, fixture.after(95).await.0], [Unknown, Green]);
+    fixture.boot_id = "second";
+    assert_eq!([fixture.after(30).await.0, fixture.after(65).await.0], [Unknown, Green]);
+    fixture.server.server.readiness = Readiness::Unreachable { detail: "refused".to_owned() };
+    assert_eq!(fixture.after(1).await.0, ServerDown);
+    fixture.server.server.readiness = Readiness::Ready;
+    assert_eq!([fixture.after(1).await.0, fixture.after(93).await.0], [Unknown, Green]);
 }
 
 #[tokio::test(start_paused = true)]
 async fn a_probe_that_hung_or_was_cancelled_may_have_left_a_connection() {
-    let scene = Scene::new(env().0.clock);
-    locked(&scene.path).hangs = true;
-    assert_eq!([scene.after(0).await.0, scene.after(95).await.0, scene.after(20).await.0], [Unknown, Broken, Broken]);
-    assert!(scene.prober.clock.timeout(Duration::from_secs(80), scene.after(75)).await.is_err());
-    locked(&scene.path).hangs = false;
-    assert_eq!([scene.after(94).await.0, scene.after(8).await.0], [Unknown, Green]);
+    let fixture = Fixture::new(env().0.clock);
+    locked(&fixture.path).hangs = true;
+    assert_eq!(
+        [fixture.after(0).await.0, fixture.after(95).await.0, fixture.after(20).await.0],
+        [Unknown, Broken, Broken]
+    );
+    assert!(fixture.prober.clock.timeout(Duration::from_secs(80), fixture.after(75)).await.is_err());
+    locked(&fixture.path).hangs = false;
+    assert_eq!([fixture.after(94).await.0, fixture.after(8).await.0], [Unknown, Green]);
 }

@@ -8,7 +8,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 
 use super::*;
 use crate::ports::Servers;
-use crate::testing::{FakeServers, Reply, Request, env, healthy, install_crypto, refused, reply, silence, status};
+use crate::testing::{FakeServers, Reply, Request, env, healthy, install_crypto, no_response, refused, reply, status};
 
 const CUT: &str =
     "error dialing backend: proxy error from 127.0.0.1:9999 while dialing 10.79.0.3:10250, code 502: 502 Bad Gateway";
@@ -43,13 +43,13 @@ fn is_for(request: &Request, node: &str) -> bool {
 }
 
 #[tokio::test(start_paused = true)]
-async fn the_lie_of_an_old_connection_is_no_green() {
+async fn a_stale_connection_does_not_hide_a_broken_path() {
     // New connections to `c` fail while its healthz still answers over an old one.
-    let lying = |request: &Request| {
+    let stale = |request: &Request| {
         let dial = request.uri().path().ends_with("maint-probe");
         if is_for(request, "c") && dial { status(500, "", CUT) } else { healthy(request) }
     };
-    let fakes = FakeServers::default().with("a", lying).with("b", healthy);
+    let fakes = FakeServers::default().with("a", stale).with("b", healthy);
     let (env, _owner) = env();
     let prober = Prober::new(env.clock.clone());
     let matrix = sweep(&prober, &[server(&fakes, "a"), server(&fakes, "b")], &["a", "b", "c"]).await;
@@ -89,8 +89,9 @@ async fn each_fault_has_its_verdict() {
         (
             "sick kubelet",
             |request| {
-                let sick = || reply(500, &[("content-type", "text/plain")], "[-]syncloop failed: reason withheld\n");
-                if request.uri().path().ends_with("healthz") { sick() } else { healthy(request) }
+                let unhealthy =
+                    || reply(500, &[("content-type", "text/plain")], "[-]syncloop failed: reason withheld\n");
+                if request.uri().path().ends_with("healthz") { unhealthy() } else { healthy(request) }
             },
             CellVerdict::Unhealthy,
             "syncloop failing",
@@ -114,22 +115,22 @@ async fn each_fault_has_its_verdict() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_hang_is_broken_and_the_pair_is_left_alone_ever_longer() {
+async fn a_hanging_path_is_broken_and_backs_off() {
     let hangs = Arc::new(AtomicBool::new(true));
     let fault = Arc::clone(&hangs);
     let fakes = FakeServers::default().with("a", move |request: &Request| {
-        if is_for(request, "c") && fault.load(Ordering::Relaxed) { silence() } else { healthy(request) }
+        if is_for(request, "c") && fault.load(Ordering::Relaxed) { no_response() } else { healthy(request) }
     });
     let (env, _owner) = env();
     let prober = Prober::new(env.clock.clone());
     let servers = [server(&fakes, "a")];
-    let begun = env.clock.instant();
+    let started = env.clock.instant();
     let matrix = sweep(&prober, &servers, &["b", "c"]).await;
     assert_eq!(verdicts(&matrix), [CellVerdict::Green, CellVerdict::Broken]);
     let cell = matrix.cell("a", "c").expect("asked");
     assert_eq!(cell.detail, "no answer within 12 s, while the API server itself is ready");
     assert_eq!(cell.milliseconds, 12_000);
-    assert_eq!(env.clock.instant().duration_since(begun), Duration::from_secs(12), "no healthz after a hang");
+    assert_eq!(env.clock.instant().duration_since(started), Duration::from_secs(12), "no healthz after a hang");
 
     // At once again: not asked, and still broken.
     let matrix = sweep(&prober, &servers, &["b", "c"]).await;
@@ -147,15 +148,15 @@ async fn a_hang_is_broken_and_the_pair_is_left_alone_ever_longer() {
     env.clock.sleep(Duration::from_secs(1)).await;
     let matrix = sweep(&prober, &servers, &["c"]).await;
     assert_eq!(verdicts(&matrix), [CellVerdict::Green]);
-    assert!(prober.pairs().is_empty(), "healed: nothing is remembered");
+    assert!(prober.paths().is_empty(), "healed: nothing is remembered");
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_probe_a_cell_is_in_flight_and_a_cancelled_sweep_leaves_none() {
+async fn allows_one_probe_per_cell_and_releases_it_on_cancel() {
     let fakes = FakeServers::default().with(
         "a",
         |request: &Request| {
-            if is_for(request, "c") { silence() } else { healthy(request) }
+            if is_for(request, "c") { no_response() } else { healthy(request) }
         },
     );
     let (env, _owner) = env();
@@ -179,11 +180,11 @@ async fn one_probe_a_cell_is_in_flight_and_a_cancelled_sweep_leaves_none() {
     env.clock.sleep(Duration::from_secs(600)).await;
     let cancelled = env.clock.timeout(Duration::from_secs(3), prober.sweep(&servers, &other, None, 0)).await;
     assert!(cancelled.is_err());
-    assert!(prober.pairs().values().all(|memory| !memory.in_flight));
+    assert!(prober.paths().values().all(|memory| !memory.in_flight));
 }
 
 #[tokio::test(start_paused = true)]
-async fn sweeps_at_the_same_time_take_turns_and_each_has_its_own_answers() {
+async fn concurrent_sweeps_probe_a_cell_in_turn() {
     use std::sync::atomic::AtomicUsize;
     let (env, _owner) = env();
     let (now, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
@@ -207,11 +208,11 @@ async fn sweeps_at_the_same_time_take_turns_and_each_has_its_own_answers() {
     }
     assert_eq!(most.load(Ordering::Relaxed), 1, "one at a time");
     assert_eq!(fakes.count("nodes/c/proxy/maint-probe"), 3);
-    assert!(prober.pairs().is_empty(), "nothing is remembered");
+    assert!(prober.paths().is_empty(), "nothing is remembered");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_server_that_goes_away_during_the_sweep_is_down_and_not_full_of_broken_paths() {
+async fn a_server_lost_during_the_sweep_is_reported_as_down() {
     let fakes = FakeServers::default().with("a", |_: &Request| refused());
     let (env, _owner) = env();
     let matrix = sweep(&Prober::new(env.clock.clone()), &[server(&fakes, "a")], &["b", "c"]).await;
@@ -220,7 +221,7 @@ async fn a_server_that_goes_away_during_the_sweep_is_down_and_not_full_of_broken
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_thousand_nodes_are_asked_twelve_at_a_time() {
+async fn limits_concurrent_probes_per_server() {
     use std::sync::atomic::AtomicUsize;
     let (env, _owner) = env();
     let (now, most) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
@@ -245,15 +246,16 @@ async fn a_thousand_nodes_are_asked_twelve_at_a_time() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_row_that_hangs_ends_before_its_answers_are_stale() {
-    let fakes = FakeServers::default()
-        .with("a", |request: &Request| if request.uri().path() == "/readyz" { healthy(request) } else { silence() });
+async fn a_hanging_row_ends_before_its_results_are_stale() {
+    let fakes = FakeServers::default().with("a", |request: &Request| {
+        if request.uri().path() == "/readyz" { healthy(request) } else { no_response() }
+    });
     let (env, _owner) = env();
     let nodes: Vec<String> = (0..200).map(|index| format!("n{index:03}")).collect();
     let columns: Vec<&str> = nodes.iter().map(String::as_str).collect();
-    let begun = env.clock.instant();
+    let started = env.clock.instant();
     let matrix = sweep(&Prober::new(env.clock.clone()), &[server(&fakes, "a")], &columns).await;
-    assert_eq!(env.clock.instant().duration_since(begun), Duration::from_secs(24));
+    assert_eq!(env.clock.instant().duration_since(started), Duration::from_secs(24));
     let broken = matrix.cells.iter().filter(|cell| cell.verdict == CellVerdict::Broken).count();
     assert_eq!((broken, matrix.cells.len()), (2 * CONCURRENT_PROBES, 200));
     let last = matrix.cell("a", "n199").expect("a cell");
@@ -264,7 +266,7 @@ async fn a_row_that_hangs_ends_before_its_answers_are_stale() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_long_row_goes_on_while_it_is_answered_and_not_for_ever() {
+async fn a_long_row_continues_until_its_time_budget_ends() {
     // Nodes, milliseconds for each request, green cells, seconds.
     for (count, milliseconds, green, seconds) in [(5_000, 250, 5_000, 208), (1_000, 3_500, 216, 126)] {
         let (env, _owner) = env();
@@ -279,13 +281,13 @@ async fn a_long_row_goes_on_while_it_is_answered_and_not_for_ever() {
         let nodes: Vec<String> = (0..count).map(|index| format!("n{index}")).collect();
         let prober = Prober::new(env.clock.clone());
         let swept = prober.sweep(&[server(&fakes, "a")], &nodes, None, 0).await;
-        let whole = swept.known().expect("swept").cells.iter().filter(|cell| cell.verdict == CellVerdict::Green);
-        assert_eq!((whole.count(), prober.age().as_secs()), (green, seconds), "{count} nodes");
+        let reachable = swept.known().expect("swept").cells.iter().filter(|cell| cell.verdict == CellVerdict::Green);
+        assert_eq!((reachable.count(), prober.age().as_secs()), (green, seconds), "{count} nodes");
     }
 }
 
 /// What a server on a real socket answers, head and body as they are, and what it was asked.
-async fn over_a_socket(answer: &'static str) -> (Answer, String) {
+async fn over_a_socket(response: &'static str) -> (ProbeResult, String) {
     install_crypto();
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address");
@@ -295,21 +297,21 @@ async fn over_a_socket(answer: &'static str) -> (Answer, String) {
         while !request.ends_with(b"\r\n\r\n") {
             request.push(stream.read_u8().await.expect("a request"));
         }
-        stream.write_all(answer.as_bytes()).await.expect("answered");
+        stream.write_all(response.as_bytes()).await.expect("answered");
         String::from_utf8(request).expect("text")
     };
     let config = kube::Config::new(format!("http://{address}").parse().expect("a URL"));
-    let client = crate::client::Access::of(config).expect("verifies").unpooled().expect("built");
+    let client = crate::client::Access::from_config(config).expect("verifies").unpooled().expect("built");
     let clock = Clock::real();
-    let (asked, request) = tokio::join!(client.ask(&clock, Question::FreshDial("node-3")), serve);
+    let (asked, request) = tokio::join!(client.probe(&clock, ProbeRequest::FreshDial("node-3")), serve);
     (asked.answer, request)
 }
 
 #[tokio::test]
 async fn the_headers_survive_the_real_client() {
-    let whole = "HTTP/1.1 404 Not Found\r\nContent-Length: 19\r\nContent-Type: text/plain\r\n\
+    let reachable = "HTTP/1.1 404 Not Found\r\nContent-Length: 19\r\nContent-Type: text/plain\r\n\
                  X-Content-Type-Options: nosniff\r\n\r\n404 page not found\n";
-    let (answer, request) = over_a_socket(whole).await;
+    let (response, request) = over_a_socket(reachable).await;
     let request = request.to_lowercase();
     for part in [
         "get /api/v1/nodes/node-3/proxy/maint-probe http/1.1\r\n",
@@ -319,18 +321,18 @@ async fn the_headers_survive_the_real_client() {
     ] {
         assert!(request.contains(part), "{part}: {request}");
     }
-    let judge = |answer: &Answer| classify::fresh_dial(answer, &Readiness::Ready);
-    assert_eq!(judge(&answer).0, CellVerdict::Green, "{answer:?}");
+    let verdict = |response: &ProbeResult| classify::fresh_dial(response, &Readiness::Ready);
+    assert_eq!(verdict(&response).0, CellVerdict::Green, "{response:?}");
 
     let with_audit = "HTTP/1.1 404 Not Found\r\nAudit-Id: 1\r\nContent-Length: 19\r\nContent-Type: text/plain\r\n\r\n404 page not found\n";
-    assert_eq!(judge(&over_a_socket(with_audit).await.0).0, CellVerdict::Unknown);
+    assert_eq!(verdict(&over_a_socket(with_audit).await.0).0, CellVerdict::Unknown);
     let switched = "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: maint-probe\r\n\r\n";
-    let (answer, _) = over_a_socket(switched).await;
-    assert!(judge(&answer).1.contains("Upgrade header lost"), "{answer:?}");
-    let (answer, _) = over_a_socket("HTTP/1.1 404 Not Found\r\nContent-Le").await;
-    assert!(matches!(answer, Answer::NoConnection { .. }), "{answer:?}");
-    let (answer, _) =
+    let (response, _) = over_a_socket(switched).await;
+    assert!(verdict(&response).1.contains("Upgrade header lost"), "{response:?}");
+    let (response, _) = over_a_socket("HTTP/1.1 404 Not Found\r\nContent-Le").await;
+    assert!(matches!(response, ProbeResult::NoConnection { .. }), "{response:?}");
+    let (response, _) =
         over_a_socket("HTTP/1.1 500 Internal Server Error\r\nAudit-Id: 1\r\nContent-Length: 40\r\n\r\nerror dial")
             .await;
-    assert!(matches!(answer, Answer::NoConnection { .. }), "cut in its body: {answer:?}");
+    assert!(matches!(response, ProbeResult::NoConnection { .. }), "cut in its body: {response:?}");
 }

@@ -2,7 +2,7 @@
 
 use std::future::Future;
 
-use maint_core::api::Asked;
+use maint_core::api::LastQuery;
 use maint_core::api::names::CONTROL_CONFIG_MAP;
 use maint_core::api::record::Maintenance as Record;
 use maint_core::facts::{
@@ -20,21 +20,21 @@ const PAGE: (u32, usize) = (500, 20);
 
 /// What was read for one question.
 #[derive(Debug, Clone)]
-pub struct View {
+pub struct QuerySnapshot {
     /// The node (or none of that name), the DaemonSets, maint's ConfigMap of control.
     pub facts: Facts,
     /// All records of the node.
-    pub records: Records,
+    pub records: NodeRecords,
 }
 
 /// All records of a node, or why they are not known. One that cannot be understood makes all of them unknown: it may be
 /// the one that counts.
-pub type Records = Result<Vec<Record>, String>;
+pub type NodeRecords = Result<Vec<Record>, String>;
 
 /// Reads, and the two writes.
-pub trait QuestionPort: Send + Sync + 'static {
+pub trait QueryPort: Send + Sync + 'static {
     /// The most recent state of what concerns a node, never a cache's.
-    fn view(&self, node: &str) -> impl Future<Output = View> + Send;
+    fn snapshot(&self, node: &str) -> impl Future<Output = QuerySnapshot> + Send;
 
     /// The pods of a node.
     fn pods(&self, node: &str) -> impl Future<Output = Listed<Pod>> + Send;
@@ -43,25 +43,25 @@ pub trait QuestionPort: Send + Sync + 'static {
     ///
     /// # Errors
     /// See [`WriteError`].
-    fn wish(&self, record: &Record) -> impl Future<Output = Result<bool, WriteError>> + Send;
+    fn create_pending(&self, record: &Record) -> impl Future<Output = Result<bool, WriteError>> + Send;
 
     /// Writes into a record that kured asked.
     ///
     /// # Errors
     /// See [`WriteError`].
-    fn asked(&self, record: &Record, asked: &Asked) -> impl Future<Output = Result<(), WriteError>> + Send;
+    fn record_query(&self, record: &Record, query: &LastQuery) -> impl Future<Output = Result<(), WriteError>> + Send;
 }
 
 /// Through a reader of lists and the port of requests. Only lists: the service has no right to `get` nodes, and a list
 /// by name costs the API server one read too.
-pub struct ApiQuestions<R, C = KubeCalls> {
+pub struct ApiQueryPort<R, C = KubeCalls> {
     reader: R,
     requests: Requests<C>,
     clock: Clock,
     namespace: String,
 }
 
-impl<R: Reader, C: Calls> ApiQuestions<R, C> {
+impl<R: Reader, C: Calls> ApiQueryPort<R, C> {
     /// A port for maint's namespace.
     #[must_use]
     pub const fn new(reader: R, requests: Requests<C>, clock: Clock, namespace: String) -> Self {
@@ -108,9 +108,9 @@ impl<R: Reader, C: Calls> ApiQuestions<R, C> {
         Err(ReadError::Server(format!("the list of {} does not end", spec.resource)))
     }
 
-    async fn records(&self, node: &str) -> Records {
+    async fn records(&self, node: &str) -> NodeRecords {
         let selector = format!("spec.nodeName={node}");
-        let items = self.items::<Whole>(&Whole::SPEC, None, Some(&selector)).await;
+        let items = self.items::<FullRecord>(&FullRecord::SPEC, None, Some(&selector)).await;
         let items = items.map_err(|error| format!("the records could not be read: {error}"))?;
         let mut found = items.into_iter().map(record).collect::<Result<Vec<Record>, String>>()?;
         // A server that passes the selector over must not show us others' records as this node's.
@@ -121,25 +121,25 @@ impl<R: Reader, C: Calls> ApiQuestions<R, C> {
 
 /// A record with all that it says, not only what gates read.
 #[derive(Debug, Clone)]
-struct Whole(Box<Record>);
+struct FullRecord(Box<Record>);
 
-impl Source for Whole {
+impl Source for FullRecord {
     const SPEC: SourceSpec = Maintenance::SPEC;
 
     fn decode(root: &Fields<'_>) -> Result<Self, Malformed> {
-        root.whole().map(Self)
+        root.deserialize().map(Self)
     }
 }
 
-fn record(item: Item<Whole>) -> Result<Record, String> {
+fn record(item: Item<FullRecord>) -> Result<Record, String> {
     match item {
-        Item::Good(Whole(record)) => Ok(*record),
+        Item::Good(FullRecord(record)) => Ok(*record),
         Item::Malformed(malformed) => Err(format!("a record cannot be understood: {malformed}")),
     }
 }
 
-impl<R: Reader + 'static, C: Calls + 'static> QuestionPort for ApiQuestions<R, C> {
-    async fn view(&self, node: &str) -> View {
+impl<R: Reader + 'static, C: Calls + 'static> QueryPort for ApiQueryPort<R, C> {
+    async fn snapshot(&self, node: &str) -> QuerySnapshot {
         let (of_node, control) = (format!("metadata.name={node}"), format!("metadata.name={CONTROL_CONFIG_MAP}"));
         let mut facts = Facts::default();
         let records;
@@ -150,18 +150,18 @@ impl<R: Reader + 'static, C: Calls + 'static> QuestionPort for ApiQuestions<R, C
             self.list::<ConfigMap>(&ConfigMap::SPEC, Some(&self.namespace), Some(&control)),
             self.records(node),
         );
-        View { facts, records }
+        QuerySnapshot { facts, records }
     }
 
     async fn pods(&self, node: &str) -> Listed<Pod> {
         self.list(&Pod::ON_TARGET, None, Some(&format!("spec.nodeName={node}"))).await
     }
 
-    async fn wish(&self, record: &Record) -> Result<bool, WriteError> {
-        self.requests.wish(record).await
+    async fn create_pending(&self, record: &Record) -> Result<bool, WriteError> {
+        self.requests.create_pending(record).await
     }
 
-    async fn asked(&self, record: &Record, asked: &Asked) -> Result<(), WriteError> {
-        self.requests.asked(record, asked).await
+    async fn record_query(&self, record: &Record, query: &LastQuery) -> Result<(), WriteError> {
+        self.requests.record_query(record, query).await
     }
 }

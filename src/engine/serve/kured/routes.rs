@@ -13,14 +13,14 @@ use axum::extract::{Extension, Path, RawQuery, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use axum::routing::any;
-use maint_core::kured::answer::{Answer, Reply};
+use maint_core::kured::response::{QueryDecision, Reply};
 
-use super::{Fetch, PATH, QuestionPort, Questions};
+use super::{Fetch, PATH, QueryHandler, QueryPort};
 
 /// Largest form that is read, in bytes; kured's has 36.
 const BODY_LIMIT: usize = 4096;
 /// How long a form may take to arrive. With the budget of an answer it stays within a second.
-const BODY_TIME: Duration = Duration::from_millis(150);
+const BODY_TIMEOUT: Duration = Duration::from_millis(150);
 /// The one query.
 const QUERY: &str = "ALERTS";
 
@@ -29,33 +29,33 @@ const QUERY: &str = "ALERTS";
 pub struct Peer(pub SocketAddr);
 
 /// The routes under `/kured/`.
-pub fn routes<P: QuestionPort, F: Fetch>(questions: Arc<Questions<P, F>>) -> Router {
-    Router::new().route(PATH, any(ask::<P, F>)).with_state(questions)
+pub fn routes<P: QueryPort, F: Fetch>(handler: Arc<QueryHandler<P, F>>) -> Router {
+    Router::new().route(PATH, any(handle_query::<P, F>)).with_state(handler)
 }
 
-async fn ask<P: QuestionPort, F: Fetch>(
-    State(questions): State<Arc<Questions<P, F>>>,
+async fn handle_query<P: QueryPort, F: Fetch>(
+    State(handler): State<Arc<QueryHandler<P, F>>>,
     Path(node): Path<String>,
     RawQuery(query): RawQuery,
     peer: Option<Extension<Peer>>,
     body: Body,
 ) -> Response {
-    let clock = &questions.env.clock;
-    let trouble = |why: &str| response(&Answer::trouble(why).reply(true, clock.now()));
-    let form = match clock.timeout(BODY_TIME, to_bytes(body, BODY_LIMIT)).await {
+    let clock = &handler.env.clock;
+    let reject = |why: &str| response(&QueryDecision::error(why).reply(true, clock.now()));
+    let form = match clock.timeout(BODY_TIMEOUT, to_bytes(body, BODY_LIMIT)).await {
         Ok(Ok(form)) => form,
-        Ok(Err(_)) => return trouble("the question is longer than 4 KiB or was cut off"),
-        Err(_) => return trouble("the question did not arrive in time"),
+        Ok(Err(_)) => return reject("the question is longer than 4 KiB or was cut off"),
+        Err(_) => return reject("the question did not arrive in time"),
     };
     let form = String::from_utf8_lossy(&form);
-    if !asks_for_alerts([query.as_deref().unwrap_or_default(), &form]) {
-        return trouble("only the query ALERTS is answered here");
+    if !is_alerts_query([query.as_deref().unwrap_or_default(), &form]) {
+        return reject("only the query ALERTS is answered here");
     }
-    response(&questions.answer(&node, peer.map(|peer| peer.0.0.ip())).await)
+    response(&handler.respond(&node, peer.map(|peer| peer.0.0.ip())).await)
 }
 
 /// Exactly one `query`, in the URL or in the form, and the one that is answered.
-fn asks_for_alerts(parts: [&str; 2]) -> bool {
+fn is_alerts_query(parts: [&str; 2]) -> bool {
     let pairs = parts.iter().flat_map(|part| part.split('&'));
     let mut queries = pairs.filter_map(|pair| pair.strip_prefix("query="));
     queries.next() == Some(QUERY) && queries.next().is_none()
@@ -72,7 +72,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_query_is_answered_wherever_it_stands() {
+    fn accepts_only_a_single_alerts_query() {
         let rows = [
             ("as kured sends it", ["", "query=ALERTS&time=1796026226.5580864"], true),
             ("as a GET", ["query=ALERTS&time=1796026226.558", ""], true),
@@ -82,8 +82,8 @@ mod tests {
             ("none", ["time=1", ""], false),
             ("nothing", ["", ""], false),
         ];
-        for (row, parts, wanted) in rows {
-            assert_eq!(asks_for_alerts(parts), wanted, "{row}");
+        for (row, parts, expected) in rows {
+            assert_eq!(is_alerts_query(parts), expected, "{row}");
         }
     }
 }

@@ -1,8 +1,8 @@
 //! Answers over a world that is a function, in virtual time; and over real connections.
 
-mod answers;
 mod connections;
-mod notes;
+mod responses;
+mod writes;
 
 use std::sync::Arc;
 use std::sync::Mutex;
@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use maint_core::api::Asked;
+use maint_core::api::LastQuery;
 use maint_core::api::record::Maintenance as Record;
 use maint_core::config::{Mode, Settings};
 use maint_core::facts::{Facts, Item, Listed, Observation, Pod, Source};
@@ -41,9 +41,9 @@ struct World {
 struct Fake {
     world: Mutex<World>,
     clock: Clock,
-    looks: AtomicUsize,
-    at_once: AtomicUsize,
-    most_at_once: AtomicUsize,
+    reads: AtomicUsize,
+    concurrent: AtomicUsize,
+    max_concurrent: AtomicUsize,
     writes: Mutex<Vec<String>>,
 }
 
@@ -71,14 +71,14 @@ impl Fake {
     }
 }
 
-impl QuestionPort for Arc<Fake> {
-    async fn view(&self, node: &str) -> View {
-        self.looks.fetch_add(1, Ordering::SeqCst);
-        let now = self.at_once.fetch_add(1, Ordering::SeqCst) + 1;
-        self.most_at_once.fetch_max(now, Ordering::SeqCst);
+impl QueryPort for Arc<Fake> {
+    async fn snapshot(&self, node: &str) -> QuerySnapshot {
+        self.reads.fetch_add(1, Ordering::SeqCst);
+        let now = self.concurrent.fetch_add(1, Ordering::SeqCst) + 1;
+        self.max_concurrent.fetch_max(now, Ordering::SeqCst);
         let world = self.world();
         self.clock.sleep(world.delay).await;
-        self.at_once.fetch_sub(1, Ordering::SeqCst);
+        self.concurrent.fetch_sub(1, Ordering::SeqCst);
         let at = self.clock.now();
         let nodes: Vec<Value> = [world.node].into_iter().filter(|one| one["metadata"]["name"] == node).collect();
         let facts = Facts {
@@ -88,19 +88,19 @@ impl QuestionPort for Arc<Fake> {
             ..Facts::default()
         };
         let records = world.records.iter().map(|one| serde_json::from_value(one.clone()).expect("a record")).collect();
-        View { facts, records: Ok(records) }
+        QuerySnapshot { facts, records: Ok(records) }
     }
 
     async fn pods(&self, _: &str) -> Listed<Pod> {
         known(&self.world().pods, self.clock.now())
     }
 
-    async fn wish(&self, record: &Record) -> Result<bool, WriteError> {
+    async fn create_pending(&self, record: &Record) -> Result<bool, WriteError> {
         let name = record.metadata.name.clone().expect("a name");
         self.wrote(format!("wish {name}")).map(|()| true)
     }
 
-    async fn asked(&self, record: &Record, asked: &Asked) -> Result<(), WriteError> {
+    async fn record_query(&self, record: &Record, asked: &LastQuery) -> Result<(), WriteError> {
         let name = record.metadata.name.as_deref().expect("a name");
         self.wrote(format!("asked {name} {} {:?} {}", asked.epoch, asked.source, asked.answer))
     }
@@ -108,15 +108,15 @@ impl QuestionPort for Arc<Fake> {
 
 /// Answers to URLs; one without an answer hangs.
 #[derive(Default)]
-struct Pages {
-    answers: Mutex<Vec<(String, Result<(u16, String), String>)>>,
-    asked: Mutex<Vec<String>>,
+struct FakeHttp {
+    responses: Mutex<Vec<(String, Result<(u16, String), String>)>>,
+    requests: Mutex<Vec<String>>,
 }
 
-impl Fetch for Arc<Pages> {
+impl Fetch for Arc<FakeHttp> {
     async fn get(&self, url: &str) -> Result<(u16, Vec<u8>), String> {
-        self.asked.lock().expect("lock").push(url.to_owned());
-        let found = self.answers.lock().expect("lock").iter().find(|(known, _)| known == url).cloned();
+        self.requests.lock().expect("lock").push(url.to_owned());
+        let found = self.responses.lock().expect("lock").iter().find(|(known, _)| known == url).cloned();
         match found {
             Some((_, answer)) => answer.map(|(status, body)| (status, body.into_bytes())),
             None => std::future::pending().await,
@@ -125,29 +125,29 @@ impl Fetch for Arc<Pages> {
 }
 
 /// A world in which `worker2` may reboot, and everything around it.
-struct Scene {
-    questions: Arc<Questions<Arc<Fake>, Arc<Pages>>>,
+struct Fixture {
+    handler: Arc<QueryHandler<Arc<Fake>, Arc<FakeHttp>>>,
     fake: Arc<Fake>,
-    pages: Arc<Pages>,
+    pages: Arc<FakeHttp>,
     env: Env,
     owner: TaskOwner,
 }
 
-impl Scene {
+impl Fixture {
     fn new((env, owner): (Env, TaskOwner), configure: impl FnOnce(&mut Settings)) -> Self {
         let mut settings = Settings { mode: Mode::Auto, ..Settings::default() };
         configure(&mut settings);
         let fake = Arc::new(Fake {
             world: Mutex::new(granted(env.clock.now())),
             clock: env.clock.clone(),
-            looks: AtomicUsize::new(0),
-            at_once: AtomicUsize::new(0),
-            most_at_once: AtomicUsize::new(0),
+            reads: AtomicUsize::new(0),
+            concurrent: AtomicUsize::new(0),
+            max_concurrent: AtomicUsize::new(0),
             writes: Mutex::default(),
         });
-        let pages = Arc::new(Pages::default());
-        let questions = Questions::new(Arc::clone(&fake), Arc::clone(&pages), Arc::new(settings), env.clone());
-        Self { questions, fake, pages, env, owner }
+        let pages = Arc::new(FakeHttp::default());
+        let handler = QueryHandler::new(Arc::clone(&fake), Arc::clone(&pages), Arc::new(settings), env.clone());
+        Self { handler, fake, pages, env, owner }
     }
 
     /// In virtual time.
@@ -160,22 +160,22 @@ impl Scene {
     }
 
     /// Asks, and lets what is written beside the answer come to its end.
-    async fn ask(&self, from: Option<IpAddr>) -> String {
-        let reply = self.questions.answer("worker2", from).await;
+    async fn query(&self, from: Option<IpAddr>) -> String {
+        let reply = self.handler.respond("worker2", from).await;
         while self.env.tasks.count() > 0 {
             self.env.clock.sleep(Duration::from_millis(1)).await;
         }
-        word(&reply)
+        verdict(&reply)
     }
 
     /// As time after which the next question costs a look.
-    async fn later(&self) {
-        self.env.clock.sleep(memory::LOOK_EVERY).await;
+    async fn wait_for_rate_limit(&self) {
+        self.env.clock.sleep(cache::READ_INTERVAL).await;
     }
 }
 
 /// What kured makes of it: `go`, or the text.
-fn word(reply: &Reply) -> String {
+fn verdict(reply: &Reply) -> String {
     let body: Value = serde_json::from_str(&reply.body).expect("JSON");
     if reply.status == 422 {
         return body["error"].as_str().expect("a text").to_owned();

@@ -10,7 +10,7 @@ use super::{Longhorn, Manager, Member, Members, Volume};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, Store, object};
 use crate::cluster::fixture::{self, LONGHORN_NAMESPACE};
-use crate::cluster::{Due, State, Write};
+use crate::cluster::{ClusterEvent, State, Write};
 use crate::invariants::views::is_cordoned;
 
 /// The claim of a pod; pods of the simulated cluster have one at most.
@@ -19,36 +19,37 @@ pub(in crate::cluster) fn claim_of(pod: &Value) -> Option<&str> {
 }
 
 /// One look of longhorn-manager. Only what differs from the last look is written.
-pub(in crate::cluster) fn look(state: &mut State, store: &Store, now: Timestamp) -> Vec<Write> {
+pub(in crate::cluster) fn reconcile(state: &mut State, store: &Store, now: Timestamp) -> Vec<Write> {
     let members = members(state, store);
     let Some(longhorn) = &mut state.longhorn else { return Vec::new() };
     let claims = store.all("", "pods").filter_map(|pod| Some((claim_of(pod)?, pod.at("/spec/nodeName")?.as_str()?)));
     longhorn.advance(members, &claims.collect(), now);
-    let mut writes = vec![Write::Later(state.settings.operator_period, Due::Longhorn)];
+    let mut writes = vec![Write::Later(state.settings.operator_period, ClusterEvent::Longhorn)];
     // An instance manager that was evicted comes back with the uncordon only.
     let lacking =
         longhorn.members.iter().filter(|(_, one)| one.manager == Manager::Missing && one.ready && !one.cordoned);
     writes.extend(lacking.map(|(node, _)| Write::Create(manager_pod(node))));
-    if state.longhorn_shown.as_ref() == Some(longhorn) {
+    if state.longhorn_published.as_ref() == Some(longhorn) {
         return writes;
     }
-    let shown = state.longhorn_shown.replace(longhorn.clone());
-    let shown = shown.as_ref();
-    if shown.is_none_or(|shown| shown.settings != longhorn.settings) {
+    let published = state.longhorn_published.replace(longhorn.clone());
+    let published = published.as_ref();
+    if published.is_none_or(|published| published.settings != longhorn.settings) {
         writes.extend(settings(longhorn).map(Write::Apply));
     }
     for node in longhorn.members.keys() {
         let host = Host::of(longhorn, node);
-        if shown.is_none_or(|shown| Host::of(shown, node) != host) {
+        if published.is_none_or(|published| Host::of(published, node) != host) {
             writes.extend(host.into_iter().flat_map(|host| host.writes(node, now)));
         }
     }
     for (name, volume) in &longhorn.volumes {
         let robustness = volume.robustness(&longhorn.members);
-        let before = shown.and_then(|shown| shown.volumes.get(name).map(|one| (one, one.robustness(&shown.members))));
+        let before = published
+            .and_then(|published| published.volumes.get(name).map(|one| (one, one.robustness(&published.members))));
         if before != Some((volume, robustness)) {
             writes.extend(of_volume(name, volume, robustness, now).into_iter().map(Write::Apply));
-            let gone = longhorn.members.keys().filter(|node| !volume.has_copy_on(node));
+            let gone = longhorn.members.keys().filter(|node| !volume.has_replica_on(node));
             let key = |node| ObjectKey::new("longhorn.io", "replicas", LONGHORN_NAMESPACE, &format!("{name}-r-{node}"));
             writes.extend(gone.map(|node| Write::Remove(key(node))));
             writes.extend(attachments(name, volume));
@@ -141,7 +142,7 @@ fn of_volume(name: &str, model: &Volume, robustness: &str, now: Timestamp) -> Ve
     let mut all = fixture::volume(name, &nodes, now);
     let [volume, engine, replicas @ ..] = all.as_mut_slice() else { return all };
     let (host, attached) = (model.engine().unwrap_or_default(), model.attached_to().is_some());
-    volume["spec"]["numberOfReplicas"] = json!(model.wanted);
+    volume["spec"]["numberOfReplicas"] = json!(model.desired_replicas);
     volume["spec"]["nodeID"] = json!(host);
     volume["status"]["currentNodeID"] = json!(host);
     volume["status"]["robustness"] = json!(robustness);
@@ -156,8 +157,8 @@ fn of_volume(name: &str, model: &Volume, robustness: &str, now: Timestamp) -> Ve
         object::set_condition(volume, "Scheduled", "False", "ReplicaSchedulingFailure", "", now);
     }
     let (mut modes, mut addresses, mut rebuilds) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-    for (replica, (node, copy)) in replicas.iter_mut().zip(&model.replicas) {
-        let (healthy, failed, mode) = match *copy {
+    for (replica, (node, replica_state)) in replicas.iter_mut().zip(&model.replicas) {
+        let (healthy, failed, mode) = match *replica_state {
             Replica::Healthy(since) => (Some(since), None, attached.then_some("RW")),
             Replica::Failed(at, since) => (since, Some(at), None),
             Replica::Rebuilding(done) => {

@@ -29,7 +29,7 @@ pub(super) enum Replica {
 /// A volume with at most one copy a node.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Volume {
-    pub(super) wanted: usize,
+    pub(super) desired_replicas: usize,
     pub(super) attachment: Attachment,
     pub(super) replicas: BTreeMap<String, Replica>,
     pub(super) degraded_at: Option<Timestamp>,
@@ -43,7 +43,7 @@ impl Volume {
     pub fn on(nodes: &[&str], now: Timestamp) -> Self {
         let replicas = nodes.iter().map(|node| ((*node).to_owned(), Replica::Healthy(now))).collect();
         Self {
-            wanted: nodes.len(),
+            desired_replicas: nodes.len(),
             attachment: Attachment::Detached,
             replicas,
             degraded_at: None,
@@ -53,8 +53,8 @@ impl Volume {
 
     /// Whether it has all the healthy copies that it shall have.
     #[must_use]
-    pub fn is_whole(&self) -> bool {
-        self.healthy().count() >= self.wanted
+    pub fn is_fully_replicated(&self) -> bool {
+        self.healthy().count() >= self.desired_replicas
     }
 
     /// The node whose pods can use it.
@@ -64,9 +64,9 @@ impl Volume {
     }
 
     /// The copies on the nodes that are meant fail; whether there was one.
-    pub fn fail(&mut self, meant: impl Fn(&str) -> bool, now: Timestamp) -> bool {
-        let (was_whole, mut failed) = (self.is_whole(), false);
-        for (_, replica) in self.replicas.iter_mut().filter(|(node, _)| meant(node)) {
+    pub fn fail(&mut self, selected: impl Fn(&str) -> bool, now: Timestamp) -> bool {
+        let (was_replicated, mut failed) = (self.is_fully_replicated(), false);
+        for (_, replica) in self.replicas.iter_mut().filter(|(node, _)| selected(node)) {
             *replica = match *replica {
                 Replica::Healthy(since) => Replica::Failed(now, Some(since)),
                 Replica::Rebuilding(_) => Replica::Failed(now, None),
@@ -75,7 +75,7 @@ impl Volume {
             failed = true;
         }
         // Set on the transition only: a second failure does not prolong the wait.
-        if was_whole && !self.is_whole() {
+        if was_replicated && !self.is_fully_replicated() {
             self.degraded_at = Some(now);
         }
         failed
@@ -88,21 +88,21 @@ impl Volume {
         }
     }
 
-    pub(super) fn has_copy_on(&self, node: &str) -> bool {
+    pub(super) fn has_replica_on(&self, node: &str) -> bool {
         self.replicas.contains_key(node)
     }
 
     /// Healthy copies on nodes that stay.
-    pub(super) fn safe_copies(&self, members: &Members) -> usize {
-        self.healthy().filter(|node| takes(members, node)).count()
+    pub(super) fn safe_replicas(&self, members: &Members) -> usize {
+        self.healthy().filter(|node| accepts_replicas(members, node)).count()
     }
 
     /// `status.robustness`
     pub(super) fn robustness(&self, members: &Members) -> &'static str {
         match self.attached_to() {
             _ if self.is_faulted() => "faulted",
-            Some(node) if runs(members, node) && self.is_whole() => "healthy",
-            Some(node) if runs(members, node) => "degraded",
+            Some(node) if is_running(members, node) && self.is_fully_replicated() => "healthy",
+            Some(node) if is_running(members, node) => "degraded",
             _ => "unknown",
         }
     }
@@ -121,14 +121,14 @@ impl Volume {
         match self.attachment.clone() {
             Attachment::Detached if self.is_faulted() => self.salvage(members),
             Attachment::Detached => {
-                let served = self.healthy().any(|node| runs(members, node));
-                if let Some(node) = claim.filter(|node| served && runs(members, node)) {
+                let served = self.healthy().any(|node| is_running(members, node));
+                if let Some(node) = claim.filter(|node| served && is_running(members, node)) {
                     self.attachment = Attachment::Attaching(node.to_owned());
                 }
             }
             Attachment::Attaching(node) => {
                 self.attachment = Attachment::Attached(node);
-                self.fail(|node| !runs(members, node), now);
+                self.fail(|node| !is_running(members, node), now);
             }
             Attachment::Attached(node) if claim != Some(&node) || self.is_faulted() => {
                 self.attachment = Attachment::Detaching(node);
@@ -137,7 +137,7 @@ impl Volume {
                 }
             }
             Attachment::Attached(node) => {
-                if !self.fail(|node| !runs(members, node), now) && runs(members, &node) {
+                if !self.fail(|node| !is_running(members, node), now) && is_running(members, &node) {
                     self.rebuild(members, settings, now);
                 }
             }
@@ -148,7 +148,7 @@ impl Volume {
     /// `auto-salvage`: the copy that failed last has the data, once its node is back.
     fn salvage(&mut self, members: &Members) {
         let had_data = self.replicas.iter().filter_map(|(node, replica)| match replica {
-            Replica::Failed(at, Some(since)) => Some((*at, runs(members, node), node.clone(), *since)),
+            Replica::Failed(at, Some(since)) => Some((*at, is_running(members, node), node.clone(), *since)),
             _ => None,
         });
         if let Some((_, true, node, since)) = had_data.max() {
@@ -166,24 +166,24 @@ impl Volume {
                 return;
             }
         }
-        let stays = |node: &str| settings.policy != DrainPolicy::BlockForEviction || takes(members, node);
-        if self.healthy().filter(|node| stays(node)).count() >= self.wanted {
+        let stays = |node: &str| settings.policy != DrainPolicy::BlockForEviction || accepts_replicas(members, node);
+        if self.healthy().filter(|node| stays(node)).count() >= self.desired_replicas {
             return self.replicas.retain(|node, replica| matches!(replica, Replica::Healthy(_)) && stays(node));
         }
         let failed =
             || self.replicas.iter().filter(|(_, one)| matches!(one, Replica::Failed(..))).map(|(node, _)| node);
         let waits = failed().next().is_some() && self.degraded_at.is_some_and(|at| now < at + settings.replenishment);
-        let free = members.keys().filter(|node| !waits && !self.has_copy_on(node));
-        let place = failed().chain(free).find(|node| takes(members, node)).cloned();
+        let free = members.keys().filter(|node| !waits && !self.has_replica_on(node));
+        let place = failed().chain(free).find(|node| accepts_replicas(members, node)).cloned();
         self.unschedulable = place.is_none() && !waits;
         self.replicas.extend(place.map(|node| (node, Replica::Rebuilding(0))));
     }
 }
 
-fn runs(members: &Members, node: &str) -> bool {
-    members.get(node).is_some_and(|member| member.runs())
+fn is_running(members: &Members, node: &str) -> bool {
+    members.get(node).is_some_and(|member| member.is_running())
 }
 
-fn takes(members: &Members, node: &str) -> bool {
-    members.get(node).is_some_and(|member| member.takes_copies())
+fn accepts_replicas(members: &Members, node: &str) -> bool {
+    members.get(node).is_some_and(|member| member.accepts_replicas())
 }

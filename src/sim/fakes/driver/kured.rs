@@ -20,34 +20,34 @@ use crate::apiserver::http::Cluster;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
 use crate::cluster::SharedWorld;
-use crate::fakes::kured::answer::Answer;
 use crate::fakes::kured::calls::{Call, Reply, USER_AGENT};
 use crate::fakes::kured::log;
+use crate::fakes::kured::response::QueryResponse;
 use crate::fakes::kured::settings::Settings;
 use crate::fakes::kured::{Effect, Event, Fractions, Kured};
 use crate::random::{FNV_OFFSET, Random, fnv1a};
 use crate::trace::Step;
 
 /// From a reboot command to the node's end.
-const DYING: Duration = Duration::from_secs(1);
+const SHUTDOWN_DELAY: Duration = Duration::from_secs(1);
 /// From the node's return to the first process.
-const RETURN: Duration = Duration::from_secs(1);
+const START_DELAY: Duration = Duration::from_secs(1);
 /// From a process' end to the next one.
-const RESTART: Duration = Duration::from_secs(5);
+const RESTART_DELAY: Duration = Duration::from_secs(5);
 /// The client pings a connection that is silent for 30 s and gives it up 15 s later (client-go's defaults for HTTP/2).
-const SILENCE: Duration = Duration::from_secs(45);
+const CONNECTION_TIMEOUT: Duration = Duration::from_secs(45);
 /// How long Go tries to resolve a name with a server that does not answer: two attempts of five seconds.
-const RESOLVING: Duration = Duration::from_secs(10);
+const DNS_TIMEOUT: Duration = Duration::from_secs(10);
 /// Go's limit of a dial.
-const DIALLING: Duration = Duration::from_secs(30);
+const DIAL_TIMEOUT: Duration = Duration::from_secs(30);
 /// Between two looks of the metric.
-const METRIC: Duration = Duration::from_secs(60);
+const METRIC_INTERVAL: Duration = Duration::from_secs(60);
 
 /// Where the question goes.
-pub trait Question: Send + Sync + 'static {
+pub trait QueryEndpoint: Send + Sync + 'static {
     /// What `--prometheus-url` answers to a node. [`Answer::Hang`] never comes back; the time that other failures
     /// take is the shell's.
-    fn ask(&self, node: &str) -> impl Future<Output = Answer> + Send;
+    fn query(&self, node: &str) -> impl Future<Output = QueryResponse> + Send;
 }
 
 /// What is known of a node beside the cluster's objects.
@@ -55,7 +55,7 @@ pub trait Question: Send + Sync + 'static {
 struct Host {
     required: bool,
     reboot_fails: bool,
-    life: u64,
+    starts: u64,
     metric: Option<bool>,
     log: Vec<String>,
     kill: Arc<Notify>,
@@ -67,12 +67,12 @@ pub struct Kureds<Q> {
     cluster: Arc<Cluster>,
     world: SharedWorld,
     settings: Settings,
-    question: Q,
+    endpoint: Q,
     seed: u64,
     hosts: Mutex<BTreeMap<String, Host>>,
 }
 
-impl<Q: Question> Kureds<Q> {
+impl<Q: QueryEndpoint> Kureds<Q> {
     /// Kureds with the same flags on these nodes; [`Self::run`] lets them live. `{node}` in the URL of the settings
     /// stands for the node's name, as `$(KURED_NODE_ID)` does in a manifest.
     pub fn new(
@@ -80,16 +80,16 @@ impl<Q: Question> Kureds<Q> {
         world: SharedWorld,
         nodes: &[&str],
         settings: Settings,
-        question: Q,
+        endpoint: Q,
         seed: u64,
     ) -> Arc<Self> {
         let hosts = nodes.iter().map(|node| ((*node).to_owned(), Host::default())).collect();
-        Arc::new(Self { cluster, world, settings, question, seed, hosts: Mutex::new(hosts) })
+        Arc::new(Self { cluster, world, settings, endpoint, seed, hosts: Mutex::new(hosts) })
     }
 
-    fn host<T>(&self, node: &str, look: impl FnOnce(&mut Host) -> T) -> T {
+    fn host<T>(&self, node: &str, access: impl FnOnce(&mut Host) -> T) -> T {
         let mut hosts = self.hosts.lock().unwrap_or_else(PoisonError::into_inner);
-        look(hosts.entry(node.to_owned()).or_default())
+        access(hosts.entry(node.to_owned()).or_default())
     }
 
     /// Creates or removes a node's sentinel. A boot removes it too.
@@ -113,8 +113,8 @@ impl<Q: Question> Kureds<Q> {
     }
 
     /// How many processes a node has had.
-    pub fn lives(&self, node: &str) -> u64 {
-        self.host(node, |host| host.life)
+    pub fn start_count(&self, node: &str) -> u64 {
+        self.host(node, |host| host.starts)
     }
 
     /// `kured_reboot_required` of a node; none while no process serves it.
@@ -142,18 +142,22 @@ impl<Q: Question> Kureds<Q> {
         for node in self.nodes() {
             let kureds = Arc::clone(&self);
             all.push(Box::pin(async move {
-                tokio::join!(kureds.machine(&node), kureds.boots(&node), kureds.supervise(&node));
+                tokio::join!(
+                    kureds.perform_reboots(&node),
+                    kureds.clear_sentinel_on_boot(&node),
+                    kureds.supervise(&node)
+                );
             }));
         }
         next(&mut all).await;
     }
 
     /// The node's part of a reboot, which outlives the process that asked for it.
-    async fn machine(&self, node: &str) {
-        let asked = self.host(node, |host| Arc::clone(&host.reboot));
+    async fn perform_reboots(&self, node: &str) {
+        let requested = self.host(node, |host| Arc::clone(&host.reboot));
         loop {
-            asked.notified().await;
-            sleep(DYING).await;
+            requested.notified().await;
+            sleep(SHUTDOWN_DELAY).await;
             let now = self.now();
             let mut world = self.world.lock().unwrap_or_else(PoisonError::into_inner);
             let down = world.settings().reboot;
@@ -162,11 +166,11 @@ impl<Q: Question> Kureds<Q> {
     }
 
     /// The sentinel's folder does not outlive a boot, whoever asked for it.
-    async fn boots(&self, node: &str) {
+    async fn clear_sentinel_on_boot(&self, node: &str) {
         loop {
-            self.power(node, false).await;
+            self.wait_for_power(node, false).await;
             self.require(node, false);
-            self.power(node, true).await;
+            self.wait_for_power(node, true).await;
         }
     }
 
@@ -175,33 +179,33 @@ impl<Q: Question> Kureds<Q> {
         let kill = self.host(node, |host| Arc::clone(&host.kill));
         let stop = self.cluster.lock().faults.stop_signal(&client);
         loop {
-            self.power(node, true).await;
+            self.wait_for_power(node, true).await;
             let life = self.host(node, |host| {
-                host.life += 1;
-                host.life
+                host.starts += 1;
+                host.starts
             });
             let is_down = tokio::select! {
                 biased;
-                () = self.power(node, false) => true,
+                () = self.wait_for_power(node, false) => true,
                 () = kill.notified() => false,
                 () = stop.notified() => false,
-                () = self.live(node, life) => false,
-                () = self.measure(node) => false,
+                () = self.run_process(node, life) => false,
+                () = self.update_metric(node) => false,
             };
             self.host(node, |host| host.metric = None);
             if is_down {
-                self.power(node, true).await;
-                sleep(RETURN).await;
+                self.wait_for_power(node, true).await;
+                sleep(START_DELAY).await;
             } else {
-                self.kubelet_says(node, false);
-                sleep(RESTART).await;
-                self.kubelet_says(node, true);
+                self.report_container_status(node, false);
+                sleep(RESTART_DELAY).await;
+                self.report_container_status(node, true);
             }
         }
     }
 
     /// What the kubelet reports of a container that ended, or began again. A reboot is the world's to report.
-    fn kubelet_says(&self, node: &str, runs: bool) {
+    fn report_container_status(&self, node: &str, runs: bool) {
         let now = self.now();
         let mut inner = self.cluster.lock();
         let is_it = |pod: &&Arc<Value>| {
@@ -229,7 +233,7 @@ impl<Q: Question> Kureds<Q> {
     }
 
     /// Waits until a node is up or down.
-    async fn power(&self, node: &str, up: bool) {
+    async fn wait_for_power(&self, node: &str, up: bool) {
         poll_fn(|context| {
             let world = self.world.lock().unwrap_or_else(PoisonError::into_inner);
             if world.is_down(node) != up {
@@ -241,15 +245,15 @@ impl<Q: Question> Kureds<Q> {
         .await;
     }
 
-    async fn measure(&self, node: &str) {
+    async fn update_metric(&self, node: &str) {
         loop {
             self.host(node, |host| host.metric = Some(host.required));
-            sleep(METRIC).await;
+            sleep(METRIC_INTERVAL).await;
         }
     }
 
     /// One process, until it exits.
-    async fn live(&self, node: &str, life: u64) {
+    async fn run_process(&self, node: &str, life: u64) {
         let seed = fnv1a(fnv1a(FNV_OFFSET, node.as_bytes()), &(self.seed ^ (life << 32)).to_be_bytes());
         let mut random = Random::new(seed);
         let mut settings = self.settings.clone();
@@ -291,15 +295,15 @@ impl<Q: Question> Kureds<Q> {
                 tokio::time::sleep_until(self.cluster.clock().instant(not_before)).await;
                 Event::Api(id, self.call(node, server, &call).await)
             }
-            Effect::Ask(id) => {
-                let answer = self.question.ask(node).await;
-                match answer {
-                    Answer::Hang => pending().await,
-                    Answer::Unresolved => sleep(RESOLVING).await,
-                    Answer::Dropped => sleep(DIALLING).await,
+            Effect::Query(id) => {
+                let response = self.endpoint.query(node).await;
+                match response {
+                    QueryResponse::Hang => pending().await,
+                    QueryResponse::Unresolved => sleep(DNS_TIMEOUT).await,
+                    QueryResponse::Dropped => sleep(DIAL_TIMEOUT).await,
                     _ => {}
                 }
-                Event::Asked(id, answer)
+                Event::Queried(id, response)
             }
             Effect::Sentinel(id) => Event::Sentinel(id, self.is_required(node)),
             Effect::Sleep(id, until) => {
@@ -323,7 +327,7 @@ impl<Q: Question> Kureds<Q> {
     async fn call(&self, node: &str, server: usize, call: &Call) -> Reply {
         let address = self.cluster.lock().servers.get(server).map_or_else(String::new, |server| server.address.clone());
         let failed = |why: &str| Reply::Failed(format!("{} {}: {why}", call.method, call.path));
-        match tokio::time::timeout(SILENCE, self.send(node, server, call)).await {
+        match tokio::time::timeout(CONNECTION_TIMEOUT, self.send(node, server, call)).await {
             Err(_) => failed("http2: client connection lost"),
             Ok(Err(error)) if is_refused(error.as_ref()) => {
                 failed(&format!("dial tcp {address}:6443: connect: connection refused"))
@@ -344,10 +348,10 @@ impl<Q: Question> Kureds<Q> {
         let request = request.body(http_body_util::Full::new(hyper::body::Bytes::from(body)))?;
         let service = self.cluster.service(server, &format!("kured-{node}"));
         let user = format!("system:serviceaccount:{}:kured", self.settings.ds_namespace);
-        let response = service.user(&user).answer(request).await?;
+        let response = service.user(&user).handle(request).await?;
         let code = response.status().as_u16();
         let bytes = response.into_body().collect().await?.to_bytes();
-        Ok(Reply::Answer { code, body: serde_json::from_slice(&bytes).unwrap_or_default() })
+        Ok(Reply::Response { code, body: serde_json::from_slice(&bytes).unwrap_or_default() })
     }
 }
 

@@ -6,44 +6,44 @@ use std::time::Duration;
 
 use serde_json::Value;
 
-use super::kured::{Kureds, Question};
+use super::kured::{Kureds, QueryEndpoint};
 use crate::apiserver::http::{Cluster, Cut};
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::{Clock, sleep};
 use crate::cluster::{self, SharedWorld, World, drive, fixture};
-use crate::fakes::kured::answer::Answer;
 use crate::fakes::kured::calls;
 use crate::fakes::kured::objects::{Form, daemonset};
+use crate::fakes::kured::response::QueryResponse;
 use crate::fakes::kured::settings::Settings;
 use crate::faults::Fault;
 
 /// Answers by node; everybody else hears no.
 #[derive(Clone, Default)]
-struct Gate(Arc<Mutex<BTreeMap<String, Answer>>>);
+struct Gate(Arc<Mutex<BTreeMap<String, QueryResponse>>>);
 
 impl Gate {
-    fn set(&self, node: &str, answer: Answer) {
+    fn set(&self, node: &str, answer: QueryResponse) {
         self.0.lock().expect("no poison").insert(node.to_owned(), answer);
     }
 }
 
-impl Question for Gate {
-    async fn ask(&self, node: &str) -> Answer {
+impl QueryEndpoint for Gate {
+    async fn query(&self, node: &str) -> QueryResponse {
         let answers = self.0.lock().expect("no poison");
-        answers.get(node).cloned().unwrap_or_else(|| Answer::no("maint: not now"))
+        answers.get(node).cloned().unwrap_or_else(|| QueryResponse::block("maint: not now"))
     }
 }
 
 const NODES: [&str; 3] = ["n1", "n2", "n3"];
 
-struct Night {
+struct Fixture {
     cluster: Arc<Cluster>,
     world: SharedWorld,
     kureds: Arc<Kureds<Gate>>,
     gate: Gate,
 }
 
-impl Night {
+impl Fixture {
     fn new(seed: u64) -> Self {
         let clock = Clock::starting_at("2026-11-30T02:00:00Z".parse().expect("a time"));
         let cluster = Cluster::new(seed, clock, 3);
@@ -70,7 +70,7 @@ impl Night {
     }
 
     /// Lets everything live while a script runs.
-    async fn play(&self, script: impl Future<Output = ()>) {
+    async fn run(&self, script: impl Future<Output = ()>) {
         tokio::select! {
             biased;
             () = drive(Arc::clone(&self.cluster), Arc::clone(&self.world)) => {}
@@ -93,9 +93,9 @@ impl Night {
         self.node(name)["spec"]["unschedulable"] == true
     }
 
-    async fn until(&self, what: &str, seconds: u64, wanted: impl Fn() -> bool) {
+    async fn until(&self, what: &str, seconds: u64, expected: impl Fn() -> bool) {
         for _ in 0..seconds * 10 {
-            if wanted() {
+            if expected() {
                 return;
             }
             sleep(Duration::from_millis(100)).await;
@@ -103,7 +103,7 @@ impl Night {
         panic!("{what} did not come within {seconds} s; n2 says {:#?}", self.kureds.log("n2"));
     }
 
-    fn says(&self, node: &str, text: &str) -> bool {
+    fn has_logged(&self, node: &str, text: &str) -> bool {
         self.kureds.log(node).iter().any(|line| line.contains(text))
     }
 
@@ -125,30 +125,29 @@ impl Night {
 }
 
 /// Blocked until `n2` hears go once; then the whole course of its reboot.
-async fn one_node_goes(night: &Night) {
-    night.until("no", 130, || NODES.iter().all(|node| night.says(node, "Reboot blocked"))).await;
-    night.gate.set("n2", Answer::go());
-    night.until("the lock", 21, || night.lock().is_some()).await;
-    night.gate.set("n2", Answer::no("maint: not again"));
-    night.until("the cordon", 5, || night.is_cordoned("n2")).await;
-    night.until("the end of the node", 70, || night.world.lock().expect("no poison").is_down("n2")).await;
-    night.until("the second life", 90, || night.kureds.lives("n2") == 2).await;
-    night.until("the release", 91, || night.lock().is_none()).await;
+async fn reboot_one_node(sim: &Fixture) {
+    sim.until("no", 130, || NODES.iter().all(|node| sim.has_logged(node, "Reboot blocked"))).await;
+    sim.gate.set("n2", QueryResponse::allow());
+    sim.until("the lock", 21, || sim.lock().is_some()).await;
+    sim.gate.set("n2", QueryResponse::block("maint: not again"));
+    sim.until("the cordon", 5, || sim.is_cordoned("n2")).await;
+    sim.until("the end of the node", 70, || sim.world.lock().expect("no poison").is_down("n2")).await;
+    sim.until("the second life", 90, || sim.kureds.start_count("n2") == 2).await;
+    sim.until("the release", 91, || sim.lock().is_none()).await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_node_hears_go_and_reboots_alone() {
-    let night = Night::new(1);
-    night
-        .play(async {
-            one_node_goes(&night).await;
-            sleep(Duration::from_secs(120)).await;
-        })
-        .await;
-    assert_eq!(NODES.map(|node| night.boots(node)), [1, 2, 1]);
-    assert!(NODES.iter().all(|node| !night.is_cordoned(node)));
-    assert_eq!(NODES.map(|node| night.kureds.metric(node)), [Some(true), Some(false), Some(true)]);
-    let inner = night.cluster.lock();
+async fn only_the_granted_node_reboots() {
+    let sim = Fixture::new(1);
+    sim.run(async {
+        reboot_one_node(&sim).await;
+        sleep(Duration::from_secs(120)).await;
+    })
+    .await;
+    assert_eq!(NODES.map(|node| sim.boots(node)), [1, 2, 1]);
+    assert!(NODES.iter().all(|node| !sim.is_cordoned(node)));
+    assert_eq!(NODES.map(|node| sim.kureds.metric(node)), [Some(true), Some(false), Some(true)]);
+    let inner = sim.cluster.lock();
     let writes = |client: &str| {
         let steps = inner.trace.steps().iter().filter(|step| step.client == client);
         steps.filter(|step| ["patch", "update", "create"].contains(&step.verb)).count()
@@ -166,84 +165,80 @@ async fn one_node_hears_go_and_reboots_alone() {
 }
 
 #[tokio::test(start_paused = true)]
-async fn an_answer_that_hangs_freezes_one_process_until_it_is_killed() {
-    let night = Night::new(2);
-    night.gate.set("n2", Answer::Hang);
-    night
-        .play(async {
-            sleep(Duration::from_secs(600)).await;
-            assert!(!night.says("n2", "Reboot blocked") && night.says("n1", "Reboot blocked"));
-            night.gate.set("n2", Answer::Refused);
-            sleep(Duration::from_secs(600)).await;
-            assert!(!night.says("n2", "Reboot blocked"));
-            night.kureds.kill("n2");
-            sleep(Duration::from_secs(150)).await;
-            assert_eq!(night.kureds.lives("n2"), 2);
-            assert!(night.says("n2", "connect: connection refused"));
-        })
-        .await;
+async fn hanging_response_freezes_the_process_until_it_is_killed() {
+    let sim = Fixture::new(2);
+    sim.gate.set("n2", QueryResponse::Hang);
+    sim.run(async {
+        sleep(Duration::from_secs(600)).await;
+        assert!(!sim.has_logged("n2", "Reboot blocked") && sim.has_logged("n1", "Reboot blocked"));
+        sim.gate.set("n2", QueryResponse::Refused);
+        sleep(Duration::from_secs(600)).await;
+        assert!(!sim.has_logged("n2", "Reboot blocked"));
+        sim.kureds.kill("n2");
+        sleep(Duration::from_secs(150)).await;
+        assert_eq!(sim.kureds.start_count("n2"), 2);
+        assert!(sim.has_logged("n2", "connect: connection refused"));
+    })
+    .await;
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_that_dies_with_its_lock_written_releases_it_without_a_reboot() {
-    let night = Night::new(3);
+async fn process_killed_after_locking_releases_without_a_reboot() {
+    let sim = Fixture::new(3);
     // Its first write are the annotations, the second one is the lock.
-    night.cluster.lock().faults.on_write("kured-n2", 2, Fault::StopUnanswered);
-    night
-        .play(async {
-            night.until("no", 130, || night.says("n2", "Reboot blocked")).await;
-            night.gate.set("n2", Answer::go());
-            night.until("the lock", 21, || night.lock().is_some()).await;
-            night.gate.set("n2", Answer::no("maint: not again"));
-            night.until("the release", 100, || night.lock().is_none()).await;
-            assert_eq!(night.kureds.lives("n2"), 2);
-            sleep(Duration::from_secs(100)).await;
-        })
-        .await;
-    assert_eq!(NODES.map(|node| night.boots(node)), [1, 1, 1]);
-    assert!(!night.is_cordoned("n2"));
+    sim.cluster.lock().faults.on_write("kured-n2", 2, Fault::StopUnanswered);
+    sim.run(async {
+        sim.until("no", 130, || sim.has_logged("n2", "Reboot blocked")).await;
+        sim.gate.set("n2", QueryResponse::allow());
+        sim.until("the lock", 21, || sim.lock().is_some()).await;
+        sim.gate.set("n2", QueryResponse::block("maint: not again"));
+        sim.until("the release", 100, || sim.lock().is_none()).await;
+        assert_eq!(sim.kureds.start_count("n2"), 2);
+        sleep(Duration::from_secs(100)).await;
+    })
+    .await;
+    assert_eq!(NODES.map(|node| sim.boots(node)), [1, 1, 1]);
+    assert!(!sim.is_cordoned("n2"));
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_process_whose_server_is_away_exits_and_goes_on_at_another() {
-    let night = Night::new(4);
-    night
-        .play(async {
-            night.until("no", 130, || night.says("n2", "Reboot blocked")).await;
-            night.cluster.cut(1, Cut::Refuse);
-            night.until("the exit", 21, || night.says("n2", "level=fatal")).await;
-            assert!(night.says("n2", "dial tcp 10.0.0.2:6443: connect: connection refused"));
-            sleep(Duration::from_secs(150)).await;
-            assert_eq!(night.kureds.lives("n2"), 2);
-        })
-        .await;
-    let last = night.kureds.log("n2").pop().expect("a line");
+async fn process_exits_and_switches_servers_when_its_api_server_is_down() {
+    let sim = Fixture::new(4);
+    sim.run(async {
+        sim.until("no", 130, || sim.has_logged("n2", "Reboot blocked")).await;
+        sim.cluster.cut(1, Cut::Refuse);
+        sim.until("the exit", 21, || sim.has_logged("n2", "level=fatal")).await;
+        assert!(sim.has_logged("n2", "dial tcp 10.0.0.2:6443: connect: connection refused"));
+        sleep(Duration::from_secs(150)).await;
+        assert_eq!(sim.kureds.start_count("n2"), 2);
+    })
+    .await;
+    let last = sim.kureds.log("n2").pop().expect("a line");
     assert!(last.contains("Reboot blocked"), "{last}");
 }
 
 #[tokio::test(start_paused = true)]
-async fn a_reboot_command_that_fails_ends_in_an_uncordon() {
-    let night = Night::new(5);
-    night.kureds.break_reboot("n2", true);
-    night
-        .play(async {
-            night.until("no", 130, || night.says("n2", "Reboot blocked")).await;
-            night.gate.set("n2", Answer::go());
-            night.until("the failure", 100, || night.says("n2", "Unable to reboot node")).await;
-            night.gate.set("n2", Answer::no("maint: not again"));
-            night.until("the release", 100, || night.lock().is_none()).await;
-        })
-        .await;
-    assert!(!night.is_cordoned("n2") && night.boots("n2") == 1);
+async fn failed_reboot_command_leads_to_an_uncordon() {
+    let sim = Fixture::new(5);
+    sim.kureds.break_reboot("n2", true);
+    sim.run(async {
+        sim.until("no", 130, || sim.has_logged("n2", "Reboot blocked")).await;
+        sim.gate.set("n2", QueryResponse::allow());
+        sim.until("the failure", 100, || sim.has_logged("n2", "Unable to reboot node")).await;
+        sim.gate.set("n2", QueryResponse::block("maint: not again"));
+        sim.until("the release", 100, || sim.lock().is_none()).await;
+    })
+    .await;
+    assert!(!sim.is_cordoned("n2") && sim.boots("n2") == 1);
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_seed_is_one_night_of_kureds() {
+async fn same_seed_gives_the_same_run() {
     let hash = async |seed: u64| {
-        let night = Night::new(seed);
-        night.play(one_node_goes(&night)).await;
-        let logs: Vec<String> = NODES.iter().flat_map(|node| night.kureds.log(node)).collect();
-        (night.cluster.trace_hash(), logs)
+        let sim = Fixture::new(seed);
+        sim.run(reboot_one_node(&sim)).await;
+        let logs: Vec<String> = NODES.iter().flat_map(|node| sim.kureds.log(node)).collect();
+        (sim.cluster.trace_hash(), logs)
     };
     let (first, second, other) = (hash(7).await, hash(7).await, hash(8).await);
     assert_eq!(first, second);

@@ -34,7 +34,7 @@ pub struct Call {
 #[derive(Debug, Clone, PartialEq)]
 pub enum Reply {
     /// An answer.
-    Answer {
+    Response {
         /// HTTP code.
         code: u16,
         /// Body; null where it was no JSON.
@@ -70,8 +70,8 @@ impl Reply {
     /// Any code but 2xx, and no answer at all.
     pub fn result(self) -> Result<Value, Failure> {
         match self {
-            Self::Answer { code, body } if (200..300).contains(&code) => Ok(body),
-            Self::Answer { code, body } => {
+            Self::Response { code, body } if (200..300).contains(&code) => Ok(body),
+            Self::Response { code, body } => {
                 let text = |name: &str| body.get(name).and_then(Value::as_str).unwrap_or_default().to_owned();
                 let message = match text("message") {
                     empty if empty.is_empty() => format!("the server answered with code {code}"),
@@ -141,7 +141,7 @@ impl Call {
 
     /// Removes the annotation; without a test.
     #[must_use]
-    pub fn forget_annotation(node: &str) -> Self {
+    pub fn remove_annotation(node: &str) -> Self {
         let path = format!("/metadata/annotations/{}", IN_PROGRESS.replace('/', "~1"));
         Self::patch_node(node, JSON, json!([{"op": "remove", "path": path}]))
     }

@@ -11,7 +11,7 @@ use serde_json::Value;
 use super::calls::{Call, Failure};
 use super::log::{Level, duration};
 use super::ticker::after;
-use super::{At, Effect, Event, Kured};
+use super::{Effect, Event, Kured, State};
 
 /// Between two looks at a pod that was evicted.
 const POLL: Duration = Duration::from_secs(1);
@@ -46,9 +46,9 @@ enum Wait {
     /// An eviction of the n-th pod.
     Evict(usize),
     /// The pause before the next one.
-    Again(usize),
+    Retry(usize),
     /// A look at the n-th pod.
-    Look(usize),
+    Get(usize),
     /// The pause before the next one.
     Poll(usize),
 }
@@ -61,18 +61,18 @@ impl Kured {
         drain.waits.insert(id, Wait::List);
         let limit = self.settings.drain_timeout;
         if !limit.is_zero() {
-            drain.timeout = self.number();
+            drain.timeout = self.next_id();
             self.effects.push(Effect::Sleep(drain.timeout, after(self.now, limit)));
         }
-        self.at = At::Drain(Box::new(drain));
+        self.state = State::Drain(Box::new(drain));
     }
 
     pub(super) fn on_drain(&mut self, mut drain: Drain, event: Event) {
         match event {
-            Event::Woken(id) if id == drain.timeout => return self.out_of_time(drain),
+            Event::Woken(id) if id == drain.timeout => return self.on_drain_timeout(drain),
             Event::Woken(id) => match drain.waits.remove(&id) {
-                Some(Wait::Again(index)) => self.evict(&mut drain, index),
-                Some(Wait::Poll(index)) => self.look_at(&mut drain, index),
+                Some(Wait::Retry(index)) => self.evict(&mut drain, index),
+                Some(Wait::Poll(index)) => self.poll_pod(&mut drain, index),
                 _ => {}
             },
             Event::Api(id, reply) => {
@@ -83,22 +83,22 @@ impl Kured {
                     (Some(Wait::Support), Ok(_)) => (0..drain.pods.len()).for_each(|n| self.evict(&mut drain, n)),
                     (Some(Wait::List | Wait::Support), Err(failure)) => return self.end_drain(Err(failure.message)),
                     (Some(Wait::Evict(index)), result) => self.evicted(&mut drain, index, result),
-                    (Some(Wait::Look(index)), result) => self.looked(&mut drain, index, result),
+                    (Some(Wait::Get(index)), result) => self.on_pod_polled(&mut drain, index, result),
                     _ => {}
                 }
             }
             _ => {}
         }
-        self.go_on(drain);
+        self.continue_drain(drain);
     }
 
     /// Goes on waiting, or ends: also after an error all other pods are waited for.
-    fn go_on(&mut self, drain: Drain) {
+    fn continue_drain(&mut self, drain: Drain) {
         if drain.waits.is_empty() && drain.owners.is_empty() {
-            let result = if drain.errors.is_empty() { Ok(()) } else { Err(together(&drain.errors)) };
+            let result = if drain.errors.is_empty() { Ok(()) } else { Err(aggregate(&drain.errors)) };
             return self.end_drain(result);
         }
-        self.at = At::Drain(Box::new(drain));
+        self.state = State::Drain(Box::new(drain));
     }
 
     fn end_drain(&mut self, result: Result<(), String>) {
@@ -139,11 +139,11 @@ impl Kured {
             let id = self.send(Call::eviction_support());
             drain.waits.insert(id, Wait::Support);
         }
-        self.go_on(drain);
+        self.continue_drain(drain);
     }
 
     fn owner(&mut self, mut drain: Drain, result: Result<Value, Failure>) {
-        let Some((pod, _)) = drain.owners.pop_front() else { return self.go_on(drain) };
+        let Some((pod, _)) = drain.owners.pop_front() else { return self.continue_drain(drain) };
         match result {
             Ok(_) => {}
             // With force the pod of a DaemonSet that is gone goes too.
@@ -164,16 +164,16 @@ impl Kured {
         let Some(pod) = drain.pods.get(index) else { return };
         let name = format!("pods/{:?} -n {:?}", pod.name, pod.namespace);
         match result {
-            Ok(_) => self.look_at(drain, index),
+            Ok(_) => self.poll_pod(drain, index),
             Err(failure) if failure.code == 404 => drain.finish(index, None),
             Err(failure) if failure.code == 429 => {
                 let pause = self.settings.eviction_retry();
                 let text =
                     format!("error when evicting {name} (will retry after {}): {}", duration(pause), failure.message);
                 self.log(Level::Error, text);
-                let id = self.number();
+                let id = self.next_id();
                 self.effects.push(Effect::Sleep(id, after(self.now, pause)));
-                drain.waits.insert(id, Wait::Again(index));
+                drain.waits.insert(id, Wait::Retry(index));
             }
             Err(failure) => {
                 drain.finish(index, Some(format!("error when evicting {name}: {}", failure.message)));
@@ -181,14 +181,14 @@ impl Kured {
         }
     }
 
-    fn look_at(&mut self, drain: &mut Drain, index: usize) {
+    fn poll_pod(&mut self, drain: &mut Drain, index: usize) {
         let Some(pod) = drain.pods.get(index) else { return };
         let call = Call::pod(&pod.namespace, &pod.name);
         let id = self.send(call);
-        drain.waits.insert(id, Wait::Look(index));
+        drain.waits.insert(id, Wait::Get(index));
     }
 
-    fn looked(&mut self, drain: &mut Drain, index: usize, result: Result<Value, Failure>) {
+    fn on_pod_polled(&mut self, drain: &mut Drain, index: usize, result: Result<Value, Failure>) {
         let Some(pod) = drain.pods.get(index) else { return };
         match result {
             Err(failure) if failure.code == 404 => drain.finish(index, None),
@@ -201,14 +201,14 @@ impl Kured {
                 drain.finish(index, None);
             }
             Ok(_) => {
-                let id = self.number();
+                let id = self.next_id();
                 self.effects.push(Effect::Sleep(id, after(self.now, POLL)));
                 drain.waits.insert(id, Wait::Poll(index));
             }
         }
     }
 
-    fn out_of_time(&mut self, mut drain: Drain) {
+    fn on_drain_timeout(&mut self, mut drain: Drain) {
         let limit = duration(self.settings.drain_timeout);
         let late: Vec<String> = drain
             .pods
@@ -225,7 +225,7 @@ impl Kured {
         if drain.errors.is_empty() {
             drain.errors.push(format!("global timeout reached: {limit}"));
         }
-        self.end_drain(Err(together(&drain.errors)));
+        self.end_drain(Err(aggregate(&drain.errors)));
     }
 }
 
@@ -239,7 +239,7 @@ impl Drain {
 }
 
 /// Several errors as Kubernetes' aggregate prints them.
-fn together(errors: &[String]) -> String {
+fn aggregate(errors: &[String]) -> String {
     match errors {
         [one] => one.clone(),
         many => format!("[{}]", many.join(", ")),

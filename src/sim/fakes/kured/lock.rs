@@ -28,7 +28,7 @@ pub enum Acquire {
     /// This is to be written.
     Write(String),
     /// The single lock names this node already.
-    Mine,
+    AlreadyHeld,
     /// Somebody else has it; the name is what gets logged, empty with the multi lock.
     Refused(String),
 }
@@ -102,7 +102,7 @@ fn known<'a>(key: &str, names: &[&'a str]) -> Option<&'a str> {
     names.iter().copied().find(|name| name.eq_ignore_ascii_case(key))
 }
 
-fn mismatch(value: &Value, wanted: &str) -> String {
+fn mismatch(value: &Value, expected: &str) -> String {
     let found = match value {
         Value::Null => "null",
         Value::Bool(_) => "bool",
@@ -111,7 +111,7 @@ fn mismatch(value: &Value, wanted: &str) -> String {
         Value::Array(_) => "array",
         Value::Object(_) => "object",
     };
-    format!("json: cannot unmarshal {found} into Go value of type {wanted}")
+    format!("json: cannot unmarshal {found} into Go value of type {expected}")
 }
 
 fn text(value: &Value, into: &mut String) -> Result<(), String> {
@@ -196,7 +196,7 @@ pub fn acquire(
     unschedulable: bool,
     now: Timestamp,
 ) -> Result<Acquire, String> {
-    let mine = Entry::new(node, unschedulable, now, settings);
+    let own_entry = Entry::new(node, unschedulable, now, settings);
     if settings.is_multi() {
         let mut entries = value.map(decode_multi).transpose().map_err(|e| format!("error getting multi lock: {e}"))?;
         let entries = entries.get_or_insert_default();
@@ -208,17 +208,17 @@ pub fn acquire(
                 return Ok(Acquire::Refused(String::new()));
             }
         }
-        entries.push(mine);
+        entries.push(own_entry);
         let owners = i64::try_from(settings.concurrency).unwrap_or(i64::MAX);
         return Ok(Acquire::Write(encode_multi(owners, entries)));
     }
     if let Some(value) = value {
         let held = Entry::decode(&parse(value)?)?;
         if !held.expired(now) {
-            return Ok(if held.node_id == node { Acquire::Mine } else { Acquire::Refused(held.node_id) });
+            return Ok(if held.node_id == node { Acquire::AlreadyHeld } else { Acquire::Refused(held.node_id) });
         }
     }
-    Ok(Acquire::Write(mine.encode()))
+    Ok(Acquire::Write(own_entry.encode()))
 }
 
 /// What is left after a release; none deletes the annotation.

@@ -10,7 +10,7 @@ use super::lock::{self, Acquire};
 use super::log::duration;
 use super::settings::Range;
 use super::ticker::after;
-use super::{At, Kured};
+use super::{Kured, State};
 
 /// What is done with the lock.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
@@ -61,7 +61,7 @@ const GIVE_UP: Duration = Duration::from_secs(300);
 const CONFLICT: Duration = Duration::from_secs(1);
 
 impl Kured {
-    pub(super) fn lock_begin(&mut self, operation: Operation, purpose: Purpose) {
+    pub(super) fn start_lock_operation(&mut self, operation: Operation, purpose: Purpose) {
         let step = LockStep { operation, purpose, stage: Stage::Delay, give_up: self.now };
         let delay = self.settings.lock_release_delay;
         // Up to 1.16.1 only the start-up waited.
@@ -71,7 +71,7 @@ impl Kured {
                 Range::Current => format!("Waiting {} before releasing lock", duration(delay)),
                 _ => format!("Delaying lock release by {}", duration(delay)),
             });
-            return self.sleep(At::Lock(step), after(self.now, delay));
+            return self.sleep(State::Lock(step), after(self.now, delay));
         }
         self.lock_read(step);
     }
@@ -83,7 +83,7 @@ impl Kured {
 
     fn lock_attempt(&mut self, step: LockStep) {
         let call = Call::own_daemonset(&self.settings);
-        self.call(At::Lock(LockStep { stage: Stage::Read, ..step }), call);
+        self.call(State::Lock(LockStep { stage: Stage::Read, ..step }), call);
     }
 
     pub(super) fn lock_woken(&mut self, step: LockStep) {
@@ -104,11 +104,11 @@ impl Kured {
             (Stage::Read, Ok(daemonset)) => self.lock_decide(step, daemonset),
             (Stage::Read, Err(_)) => {
                 let at = after(self.now, RETRY).min(step.give_up).max(self.now);
-                self.sleep(At::Lock(LockStep { stage: Stage::Pause, ..step }), at);
+                self.sleep(State::Lock(LockStep { stage: Stage::Pause, ..step }), at);
             }
             (Stage::Write, Ok(_)) => self.lock_written(step),
             (Stage::Write, Err(failure)) if failure.is_conflict() => {
-                self.sleep(At::Lock(LockStep { stage: Stage::Conflict, ..step }), after(self.now, CONFLICT));
+                self.sleep(State::Lock(LockStep { stage: Stage::Conflict, ..step }), after(self.now, CONFLICT));
             }
             (Stage::Write, Err(failure)) => self.lock_failed(step, failure.message),
             _ => {}
@@ -127,7 +127,7 @@ impl Kured {
             Operation::Acquire => {
                 match lock::acquire(&self.settings, &self.node, value, self.unschedulable, self.now) {
                     Err(error) => self.lock_failed(step, error),
-                    Ok(Acquire::Mine) => self.tick_acquired(Ok(None)),
+                    Ok(Acquire::AlreadyHeld) => self.tick_acquired(Ok(None)),
                     Ok(Acquire::Refused(holder)) => self.tick_acquired(Ok(Some(holder))),
                     Ok(Acquire::Write(value)) => self.lock_write(step, daemonset, &name, Some(&value)),
                 }
@@ -160,7 +160,7 @@ impl Kured {
             };
         }
         let call = Call::put_daemonset(&self.settings, daemonset);
-        self.call(At::Lock(LockStep { stage: Stage::Write, ..step }), call);
+        self.call(State::Lock(LockStep { stage: Stage::Write, ..step }), call);
     }
 
     fn lock_written(&mut self, step: LockStep) {

@@ -167,7 +167,7 @@ impl Settings {
 
     /// Why a process of this version would not start with these flags.
     #[must_use]
-    pub fn refused(&self) -> Option<String> {
+    pub fn startup_error(&self) -> Option<String> {
         if self.version.range().is_none() {
             return Some(format!("kured 1.{}.{} is not played", self.version.minor, self.version.patch));
         }

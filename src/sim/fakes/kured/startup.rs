@@ -7,11 +7,11 @@ use super::locking::{Operation, Purpose};
 use super::log::{Level, duration};
 use super::settings::Range;
 use super::ticker::Ticker;
-use super::{AfterTaint, AfterUncordon, At, Effect, Kured, lock};
+use super::{AfterTaint, AfterUncordon, Effect, Kured, State, lock};
 
 impl Kured {
-    pub(super) fn begin(&mut self) {
-        if let Some(why) = self.settings.refused() {
+    pub(super) fn start(&mut self) {
+        if let Some(why) = self.settings.startup_error() {
             return self.fatal(why);
         }
         if self.node.is_empty() {
@@ -35,11 +35,11 @@ impl Kured {
 
     fn wait_startup(&mut self) {
         let at = self.ticker.take(self.now);
-        self.sleep(At::StartTick, at);
+        self.sleep(State::StartTick, at);
     }
 
     pub(super) fn startup_tick(&mut self) {
-        self.lock_begin(Operation::Holding, Purpose::StartUp);
+        self.start_lock_operation(Operation::Holding, Purpose::StartUp);
     }
 
     /// Whether it holds the lock at its start, with the entry.
@@ -49,7 +49,7 @@ impl Kured {
                 // The multi lock of 1.14 to 1.16.1 asks only whether it holds, so it always uncordons.
                 self.unschedulable = entry.unschedulable && !multi_forgets;
                 let node = self.node.clone();
-                self.call(At::StartNode, Call::node(&node));
+                self.call(State::StartNode, Call::node(&node));
             }
             Ok(None) => self.leave_startup(),
             Err(error) if self.settings.range() == Range::Current => {
@@ -82,7 +82,7 @@ impl Kured {
         let node = self.node.clone();
         self.info(format!("Uncordoning node {node}"));
         if self.node_is_cordoned() {
-            self.call(At::Uncordon(then), Call::unschedulable(&node, false));
+            self.call(State::Uncordon(then), Call::unschedulable(&node, false));
         } else {
             self.post_labels(then);
         }
@@ -100,7 +100,7 @@ impl Kured {
             return self.after_uncordon(then);
         }
         let call = Call::labels(&self.node, &self.settings.post_labels);
-        self.call(At::PostLabels(then), call);
+        self.call(State::PostLabels(then), call);
     }
 
     pub(super) fn post_labelled(&mut self, then: AfterUncordon, result: &Result<Value, Failure>) {
@@ -124,7 +124,7 @@ impl Kured {
 
     fn startup_uncordoned(&mut self) {
         if self.settings.annotate_nodes {
-            self.look(At::StartSentinel);
+            self.check_sentinel(State::StartSentinel);
         } else {
             self.startup_release();
         }
@@ -136,7 +136,7 @@ impl Kured {
         }
         let node = self.node.clone();
         self.info(format!("Deleting node {node} annotation {}", calls::IN_PROGRESS));
-        self.call(At::StartAnnotation, Call::forget_annotation(&node));
+        self.call(State::StartAnnotation, Call::remove_annotation(&node));
     }
 
     pub(super) fn startup_annotation(&mut self, result: &Result<Value, Failure>) {
@@ -152,7 +152,7 @@ impl Kured {
     }
 
     fn startup_release(&mut self) {
-        self.lock_begin(Operation::Release, Purpose::StartUp);
+        self.start_lock_operation(Operation::Release, Purpose::StartUp);
     }
 
     pub(super) fn startup_released(&mut self, result: Result<(), String>) {
@@ -168,7 +168,7 @@ impl Kured {
     /// The taint helper reads the node also where no taint is configured.
     fn leave_startup(&mut self) {
         let node = self.node.clone();
-        self.call(At::TaintNew, Call::node(&node));
+        self.call(State::TaintNew, Call::node(&node));
     }
 
     pub(super) fn taint_helper(&mut self, result: Result<Value, Failure>) {
@@ -178,16 +178,16 @@ impl Kured {
                 let taints = node.pointer("/spec/taints").and_then(Value::as_array);
                 let key = self.settings.taint.as_str();
                 self.tainted = taints.into_iter().flatten().any(|taint| taint["key"] == key);
-                self.look(At::TaintSentinel);
+                self.check_sentinel(State::TaintSentinel);
             }
         }
     }
 
     pub(super) fn first_sentinel(&mut self, required: bool) {
-        if required { self.begin_loop() } else { self.set_taint(false, AfterTaint::Loop) }
+        if required { self.start_loop() } else { self.set_taint(false, AfterTaint::Loop) }
     }
 
-    pub(super) fn begin_loop(&mut self) {
+    pub(super) fn start_loop(&mut self) {
         self.ticker = Ticker::start(self.now, self.settings.period, self.fractions.first_tick);
         self.end_tick();
     }
@@ -198,14 +198,14 @@ impl Kured {
             return self.after_taint(then);
         }
         let node = self.node.clone();
-        self.call(At::TaintNode(wanted, then), Call::node(&node));
+        self.call(State::TaintNode(wanted, then), Call::node(&node));
     }
 
     pub(super) fn taint_node(&mut self, wanted: bool, then: AfterTaint, result: Result<Value, Failure>) {
         match result {
             Err(failure) => self.fatal(format!("Error reading node {}: {}", self.node, failure.message)),
             Ok(node) => match Call::taint(&self.node, &node, &self.settings.taint, wanted) {
-                Some(call) => self.call(At::TaintPatch(wanted, then), call),
+                Some(call) => self.call(State::TaintPatch(wanted, then), call),
                 None => {
                     self.tainted = wanted;
                     self.after_taint(then);
@@ -227,19 +227,19 @@ impl Kured {
 
     fn after_taint(&mut self, then: AfterTaint) {
         match then {
-            AfterTaint::Loop => self.begin_loop(),
+            AfterTaint::Loop => self.start_loop(),
             AfterTaint::EndTick => self.end_tick(),
         }
     }
 
     pub(super) fn end_tick(&mut self) {
         let at = self.ticker.take(self.now);
-        self.sleep(At::Tick, at);
+        self.sleep(State::Tick, at);
     }
 
-    pub(super) fn ask(&mut self) {
-        self.awaited = self.number();
-        self.at = At::Question;
-        self.effects.push(Effect::Ask(self.awaited));
+    pub(super) fn send_query(&mut self) {
+        self.awaited = self.next_id();
+        self.state = State::Query;
+        self.effects.push(Effect::Query(self.awaited));
     }
 }

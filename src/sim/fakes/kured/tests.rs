@@ -1,15 +1,15 @@
 //! What the double must do: the runs of the real process, its answers, requests, races and versions.
 
-mod answers;
-mod deaths;
 mod flags;
+mod kills;
+mod labels;
 mod locks;
 mod races;
 mod requests;
+mod responses;
 mod runs;
 mod scenarios;
 mod versions;
 mod views;
 mod windows;
-mod words;
 mod world;

@@ -29,18 +29,18 @@ impl Fraction {
 pub struct Ticker {
     period: Duration,
     next: Timestamp,
-    kept: u8,
+    buffered: u8,
 }
 
 /// How many ticks can wait.
-const KEPT: u8 = 2;
+const MAX_BUFFERED: u8 = 2;
 
 impl Ticker {
     /// A ticker that begins now.
     #[must_use]
     pub fn start(now: Timestamp, period: Duration, fraction: Fraction) -> Self {
         let drawn = period.mul_f64(f64::from(fraction.0) / 1e6);
-        Self { period: period.max(Duration::from_millis(1)), next: after(now, period / 2 + drawn), kept: 0 }
+        Self { period: period.max(Duration::from_millis(1)), next: after(now, period / 2 + drawn), buffered: 0 }
     }
 
     /// When the loop gets the tick that it asks for now; that one is spent.
@@ -48,11 +48,14 @@ impl Ticker {
         if self.next <= now {
             let late = Duration::try_from(now.duration_since(self.next)).unwrap_or_default();
             let passed = u32::try_from(late.as_nanos() / self.period.as_nanos()).unwrap_or(u32::MAX - 1) + 1;
-            self.kept = u8::try_from(passed.min(u32::from(KEPT))).unwrap_or(KEPT).saturating_add(self.kept).min(KEPT);
+            self.buffered = u8::try_from(passed.min(u32::from(MAX_BUFFERED)))
+                .unwrap_or(MAX_BUFFERED)
+                .saturating_add(self.buffered)
+                .min(MAX_BUFFERED);
             self.next = after(self.next, self.period.saturating_mul(passed));
         }
-        if self.kept > 0 {
-            self.kept -= 1;
+        if self.buffered > 0 {
+            self.buffered -= 1;
             return now;
         }
         let at = self.next;

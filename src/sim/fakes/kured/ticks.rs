@@ -2,18 +2,18 @@
 
 use serde_json::Value;
 
-use super::answer::{Answer, Verdict, judge};
 use super::calls::{self, Call, Failure};
 use super::locking::{Operation, Purpose};
 use super::log::{Level, duration};
+use super::response::{QueryResponse, Verdict, evaluate};
 use super::settings::Range;
 use super::ticker::after;
-use super::{AfterTaint, AfterUncordon, At, Effect, Kured, lock, log};
+use super::{AfterTaint, AfterUncordon, Effect, Kured, State, lock, log};
 
 impl Kured {
     pub(super) fn tick(&mut self) {
         if self.settings.window.contains(self.now) {
-            self.look(At::TickSentinel);
+            self.check_sentinel(State::TickSentinel);
         } else {
             // Nothing is said outside the window.
             self.set_taint(false, AfterTaint::EndTick);
@@ -33,7 +33,7 @@ impl Kured {
 
     fn read_node(&mut self) {
         let node = self.node.clone();
-        self.call(At::TickNode, Call::node(&node));
+        self.call(State::TickNode, Call::node(&node));
     }
 
     pub(super) fn tick_node(&mut self, result: Result<Value, Failure>) {
@@ -48,7 +48,7 @@ impl Kured {
         self.unschedulable = self.node_is_cordoned();
         if self.settings.annotate_nodes && !annotated {
             let node = self.node.clone();
-            self.call(At::AnnotateNode, Call::node(&node));
+            self.call(State::AnnotateNode, Call::node(&node));
         } else {
             self.after_annotations();
         }
@@ -65,7 +65,7 @@ impl Kured {
                 for name in [calls::IN_PROGRESS, calls::MOST_RECENT] {
                     self.info(format!("Adding node {node} annotation: {name}={now}"));
                 }
-                self.call(At::AnnotatePatch, Call::annotate(&node, object, &now));
+                self.call(State::AnnotatePatch, Call::annotate(&node, object, &now));
             }
         }
     }
@@ -88,12 +88,12 @@ impl Kured {
     }
 
     fn ask_blockers(&mut self) {
-        if self.settings.prometheus_url.is_some() { self.ask() } else { self.ask_pods(0) }
+        if self.settings.prometheus_url.is_some() { self.send_query() } else { self.ask_pods(0) }
     }
 
-    pub(super) fn on_answer(&mut self, answer: &Answer) {
+    pub(super) fn on_answer(&mut self, answer: &QueryResponse) {
         let url = self.settings.prometheus_url.as_deref().unwrap_or_default();
-        match judge(answer, url, &self.settings.alerts) {
+        match evaluate(answer, url, &self.settings.alerts) {
             Verdict::Go => self.ask_pods(0),
             Verdict::Blocked(text) => self.blocked(text),
             Verdict::Stuck => {}
@@ -105,7 +105,7 @@ impl Kured {
             None => self.unblocked(),
             Some(selector) => {
                 let call = Call::blocking_pods(&self.node, selector);
-                self.call(At::Selector(index), call);
+                self.call(State::Selector(index), call);
             }
         }
     }
@@ -143,16 +143,16 @@ impl Kured {
 
     fn take_lock(&mut self) {
         self.info("Reboot required");
-        self.lock_begin(Operation::Holding, Purpose::Tick);
+        self.start_lock_operation(Operation::Holding, Purpose::Tick);
     }
 
     pub(super) fn tick_holding(&mut self, result: Result<Option<lock::Entry>, String>) {
         match result {
             Ok(Some(_)) => self.locked(),
-            Ok(None) => self.lock_begin(Operation::Acquire, Purpose::Tick),
+            Ok(None) => self.start_lock_operation(Operation::Acquire, Purpose::Tick),
             Err(error) if self.settings.range() == Range::Current => {
                 self.log(Level::Error, format!("Error testing lock: {error}"));
-                self.lock_begin(Operation::Acquire, Purpose::Tick);
+                self.start_lock_operation(Operation::Acquire, Purpose::Tick);
             }
             Err(error) => self.fatal(format!("Error testing lock: {error}")),
         }
@@ -182,7 +182,7 @@ impl Kured {
             return self.delay_drain();
         }
         let call = Call::labels(&self.node, &self.settings.pre_labels);
-        self.call(At::PreLabels, call);
+        self.call(State::PreLabels, call);
     }
 
     pub(super) fn pre_labelled(&mut self, result: &Result<Value, Failure>) {
@@ -196,7 +196,7 @@ impl Kured {
             return self.begin_drain();
         }
         self.info(format!("Delaying drain for {}", duration(delay)));
-        self.sleep(At::DrainDelay, after(self.now, delay));
+        self.sleep(State::DrainDelay, after(self.now, delay));
     }
 
     pub(super) fn begin_drain(&mut self) {
@@ -207,7 +207,7 @@ impl Kured {
             return self.evict_pods();
         }
         self.remember_cordon(true);
-        self.call(At::Cordon, Call::unschedulable(&node, true));
+        self.call(State::Cordon, Call::unschedulable(&node, true));
     }
 
     pub(super) fn cordoned(&mut self, result: Result<Value, Failure>) {
@@ -225,7 +225,7 @@ impl Kured {
             Err(error) if !self.settings.force_reboot => {
                 let what = "will release lock and retry cordon and drain before rebooting when lock is next acquired";
                 self.log(Level::Error, format!("Unable to cordon or drain {}: {error}, {what}", self.node));
-                self.lock_begin(Operation::Release, Purpose::FailedDrain);
+                self.start_lock_operation(Operation::Release, Purpose::FailedDrain);
             }
             _ => {
                 let delay = self.settings.reboot_delay;
@@ -233,7 +233,7 @@ impl Kured {
                     return self.reboot();
                 }
                 self.info(format!("Delaying reboot for {}", duration(delay)));
-                self.sleep(At::RebootDelay, after(self.now, delay));
+                self.sleep(State::RebootDelay, after(self.now, delay));
             }
         }
     }
@@ -251,8 +251,8 @@ impl Kured {
 
     pub(super) fn reboot(&mut self) {
         self.info(format!("Triggering reboot for node {}", self.node));
-        self.awaited = self.number();
-        self.at = At::Reboot;
+        self.awaited = self.next_id();
+        self.state = State::Reboot;
         self.effects.push(Effect::Reboot(self.awaited));
     }
 
@@ -265,6 +265,6 @@ impl Kured {
 
     pub(super) fn wait_for_reboot(&mut self) {
         self.log(log::Level::Info, "Waiting for reboot");
-        self.sleep(At::Rebooting, after(self.now, std::time::Duration::from_secs(60)));
+        self.sleep(State::Rebooting, after(self.now, std::time::Duration::from_secs(60)));
     }
 }

@@ -52,9 +52,9 @@ impl Window {
     pub fn parse(days: &[String], start: &str, end: &str, zone: &str) -> Result<Self, WindowError> {
         let mut open = [false; 7];
         for word in days.iter().filter(|word| !word.is_empty()) {
-            let small = word.to_ascii_lowercase();
-            let found = DAYS.iter().position(|names| names.contains(&small.as_str()));
-            let index = found.or_else(|| small.parse().ok().filter(|index| *index < 7));
+            let lowercase = word.to_ascii_lowercase();
+            let found = DAYS.iter().position(|names| names.contains(&lowercase.as_str()));
+            let index = found.or_else(|| lowercase.parse().ok().filter(|index| *index < 7));
             open[index.ok_or_else(|| WindowError::Day(word.clone()))?] = true;
         }
         let zone_error = |_| WindowError::Zone(zone.to_owned());

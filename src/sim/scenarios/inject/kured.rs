@@ -9,18 +9,18 @@ use super::{CUTS, cut, generator, halt, hold, kill_replicas, seconds};
 use crate::apiserver::ObjectKey;
 use crate::apiserver::http::Cut;
 use crate::clock::sleep;
-use crate::fakes::kured::answer::Answer;
+use crate::fakes::kured::response::QueryResponse;
 use crate::faults::{Fault, FaultKind};
 use crate::random::Random;
-use crate::scenarios::doors::ResponseFault;
 use crate::scenarios::kured::scenario::GHOST;
 use crate::scenarios::kured::{Chaos, GITOPS, KuredSimulation, NODES};
+use crate::scenarios::query_service::ResponseFault;
 use crate::scenarios::{Person, REPLICAS};
 
 /// A person with kubectl and maint.
 const PERSON: &str = "person";
 /// Who writes kured's lock and is neither kured nor maint.
-const STRANGER: &str = "stranger";
+const THIRD_PARTY: &str = "stranger";
 
 const MANUAL: &str =
     r#"{"nodeID":"manual","metadata":{"unschedulable":false},"created":"2026-11-29T02:00:00Z","TTL":0}"#;
@@ -28,7 +28,7 @@ const LIST: &str = r#"{"maxOwners":2,"locks":[]}"#;
 const GHOSTS: &str = r#"{"maxOwners":2,"locks":[{"nodeID":"n9","metadata":{"unschedulable":false},"created":"2026-11-29T02:00:00Z","TTL":0}]}"#;
 
 /// What the lock says before the night begins.
-pub(crate) const fn lock_before(drawn: usize) -> Option<&'static str> {
+pub(crate) const fn initial_lock(drawn: usize) -> Option<&'static str> {
     match drawn {
         0 => Some(GHOST),
         1 => Some(MANUAL),
@@ -40,14 +40,14 @@ pub(crate) const fn lock_before(drawn: usize) -> Option<&'static str> {
 }
 
 /// Whether something happens just by its being tried. What alters an answer counts where it does so.
-fn happens_at_once(sim: &KuredSimulation, kind: FaultKind, node: &str) -> bool {
+fn takes_effect_immediately(sim: &KuredSimulation, kind: FaultKind, node: &str) -> bool {
     let is_cordoned = || {
         let node = sim.base.object(&ObjectKey::node(node));
         node.is_some_and(|node| crate::invariants::views::is_cordoned(&node))
     };
     match kind {
         FaultKind::LockWrite | FaultKind::CutServer | FaultKind::NoAnswer => false,
-        FaultKind::KillHolder => NODES.into_iter().any(|node| sim.names(node)),
+        FaultKind::KillHolder => NODES.into_iter().any(|node| sim.lock_names(node)),
         FaultKind::WipeLock => sim.lock().is_some(),
         FaultKind::Ghost | FaultKind::Foreign | FaultKind::Garbage | FaultKind::Format => may_write_lock(sim),
         FaultKind::Cordons => !is_cordoned(),
@@ -63,9 +63,9 @@ fn may_write_lock(sim: &KuredSimulation) -> bool {
 }
 
 /// A kured has the lock for a minute of a night: what is aimed at that waits for it, for five minutes at most.
-async fn until_a_kured_locks(sim: &KuredSimulation) {
+async fn wait_for_kured_lock(sim: &KuredSimulation) {
     for _ in 0..150 {
-        if NODES.into_iter().any(|node| sim.names(node)) {
+        if NODES.into_iter().any(|node| sim.lock_names(node)) {
             return;
         }
         sleep(Duration::from_secs(2)).await;
@@ -76,7 +76,7 @@ async fn until_a_kured_locks(sim: &KuredSimulation) {
 pub(crate) async fn run(sim: &KuredSimulation, chaos: &Chaos) {
     let (clock, random) = (sim.base.cluster.clock(), &mut generator(&sim.base));
     if chaos.lock.is_some() {
-        sim.base.cluster.lock().faults.happened(FaultKind::LockBefore);
+        sim.base.cluster.lock().faults.count_fault(FaultKind::LockBefore);
     }
     let end = clock.now() + chaos.plan.chaos;
     while clock.now() < end {
@@ -85,28 +85,28 @@ pub(crate) async fn run(sim: &KuredSimulation, chaos: &Chaos) {
             inject(sim, kind, random).await;
         }
     }
-    heal(sim, chaos.tidies).await;
+    heal(sim, chaos.cleans_lock).await;
 }
 
 async fn inject(sim: &KuredSimulation, kind: FaultKind, random: &mut Random) {
     let node = random.one_of(NODES);
     if kind == FaultKind::KillHolder {
-        until_a_kured_locks(sim).await;
+        wait_for_kured_lock(sim).await;
     }
-    sim.base.record_fault(kind, happens_at_once(sim, kind, node));
+    sim.base.record_fault(kind, takes_effect_immediately(sim, kind, node));
     match kind {
         FaultKind::KillKured => sim.kureds.kill(node),
         FaultKind::KillHolder => {
-            if let Some(holder) = NODES.into_iter().find(|node| sim.names(node)) {
+            if let Some(holder) = NODES.into_iter().find(|node| sim.lock_names(node)) {
                 sim.kureds.kill(holder);
             }
         }
         FaultKind::LockWrite => {
-            lock_write(sim, random);
-            until_a_kured_locks(sim).await;
+            inject_lock_write_fault(sim, random);
+            wait_for_kured_lock(sim).await;
         }
         FaultKind::DrainFails => {
-            let node = NODES.into_iter().find(|node| sim.names(node)).unwrap_or(node);
+            let node = NODES.into_iter().find(|node| sim.lock_names(node)).unwrap_or(node);
             add_blocked_pod(sim, &format!("stubborn-{node}"), node);
         }
         FaultKind::CommandFails => sim.kureds.break_reboot(node, random.below(3) > 0),
@@ -116,7 +116,7 @@ async fn inject(sim: &KuredSimulation, kind: FaultKind, random: &mut Random) {
         FaultKind::WipeLock | FaultKind::Ghost | FaultKind::Foreign | FaultKind::Garbage | FaultKind::Format => {
             write_lock(sim, kind, node);
         }
-        FaultKind::NoAnswer => answers(sim, random).await,
+        FaultKind::NoAnswer => inject_response_fault(sim, random).await,
         FaultKind::Down => {
             for _ in 0..20 + random.below(100) {
                 kill_replicas(&sim.base);
@@ -126,15 +126,15 @@ async fn inject(sim: &KuredSimulation, kind: FaultKind, random: &mut Random) {
         FaultKind::KillReplica => sim.base.cluster.lock().faults.stop(random.one_of(REPLICAS)),
         FaultKind::FreezeReplica => sim.base.cluster.lock().faults.freeze(random.one_of(REPLICAS)),
         FaultKind::DropWatches => sim.base.cluster.drop_watches(random.one_of([0, 1, 2])),
-        FaultKind::Cordons => person(sim).cordons(node, true).await,
-        FaultKind::Uncordons => person(sim).cordons(node, false).await,
+        FaultKind::Cordons => person(sim).set_cordon(node, true).await,
+        FaultKind::Uncordons => person(sim).set_cordon(node, false).await,
         FaultKind::Cancels => cancel(sim, node).await,
         FaultKind::Halts => halt(&sim.base, seconds(random, 10, 120)).await,
         FaultKind::Holds => hold(&sim.base, node, seconds(random, 10, 120)).await,
         FaultKind::Stranger => {
             let node = random.one_of(["n1", "n2", "n3", "n9", "no name"]);
             if let Some(doors) = &sim.base.doors {
-                doors.stranger(node).await;
+                doors.query_from_unknown_address(node).await;
             }
         }
         _ => {}
@@ -142,7 +142,7 @@ async fn inject(sim: &KuredSimulation, kind: FaultKind, random: &mut Random) {
 }
 
 /// Nothing goes wrong any more. People take back what they said and did; one of them may tidy kured's lock.
-async fn heal(sim: &KuredSimulation, tidies: bool) {
+async fn heal(sim: &KuredSimulation, cleans_lock: bool) {
     sim.base.cluster.lock().faults.heal();
     for server in 0..NODES.len() {
         sim.base.cluster.cut(server, Cut::No);
@@ -153,19 +153,19 @@ async fn heal(sim: &KuredSimulation, tidies: bool) {
     for node in NODES {
         sim.kureds.break_reboot(node, false);
         sim.base.with(|_, inner, _| inner.store.remove(&ObjectKey::pod("default", &format!("stubborn-{node}"))));
-        person(sim).holds_node(node, false).await;
+        person(sim).set_node_hold(node, false).await;
         if person(sim).has_cordoned(node) {
-            person(sim).cordons(node, false).await;
+            person(sim).set_cordon(node, false).await;
         }
     }
-    person(sim).halts(false).await;
-    if tidies && sim.lock().is_some_and(|text| is_strange(sim, &text)) {
+    person(sim).set_halt(false).await;
+    if cleans_lock && sim.lock().is_some_and(|text| is_foreign_lock(sim, &text)) {
         sim.write_lock(PERSON, None);
     }
 }
 
 /// Whether somebody's hand is in the lock, and neither kured nor maint holds it.
-fn is_strange(sim: &KuredSimulation, text: &str) -> bool {
+fn is_foreign_lock(sim: &KuredSimulation, text: &str) -> bool {
     let Ok(value) = serde_json::from_str::<Value>(text) else { return true };
     let entries = value.get("locks").and_then(Value::as_array).cloned().unwrap_or_else(|| vec![value.clone()]);
     let live = entries.iter().any(|entry| entry.get("maint").is_some() || entry.get("by").is_none() && is_node(entry));
@@ -178,13 +178,13 @@ fn is_node(entry: &Value) -> bool {
 }
 
 /// A write of the lock that meets a fault; that of the node which is granted next.
-fn lock_write(sim: &KuredSimulation, random: &mut Random) {
+fn inject_lock_write_fault(sim: &KuredSimulation, random: &mut Random) {
     let faults = [
         Fault::StopBefore,
         Fault::StopUnanswered,
         Fault::StopAnswered,
         Fault::LoseRequest,
-        Fault::LoseAnswer,
+        Fault::LoseResponse,
         Fault::Refuse(409),
         Fault::Refuse(500),
         Fault::HangAfter,
@@ -233,20 +233,20 @@ fn write_lock(sim: &KuredSimulation, kind: FaultKind, node: &str) {
         _ => LIST.to_owned(),
     };
     if may_write_lock(sim) {
-        sim.write_lock(STRANGER, Some(&text));
+        sim.write_lock(THIRD_PARTY, Some(&text));
     }
 }
 
-async fn answers(sim: &KuredSimulation, random: &mut Random) {
+async fn inject_response_fault(sim: &KuredSimulation, random: &mut Random) {
     let Some(doors) = &sim.base.doors else { return };
     let fault = match random.below(7) {
         0 => ResponseFault::Slow(seconds(random, 1, 20)),
         1 => ResponseFault::Hang,
-        2 => ResponseFault::Is(Answer::http(500, "")),
-        3 => ResponseFault::Is(Answer::Dropped),
-        4 => ResponseFault::Is(Answer::Unresolved),
-        5 => ResponseFault::Is(Answer::Reset),
-        _ => ResponseFault::Is(Answer::http(404, "404 page not found")),
+        2 => ResponseFault::Fixed(QueryResponse::http(500, "")),
+        3 => ResponseFault::Fixed(QueryResponse::Dropped),
+        4 => ResponseFault::Fixed(QueryResponse::Unresolved),
+        5 => ResponseFault::Fixed(QueryResponse::Reset),
+        _ => ResponseFault::Fixed(QueryResponse::http(404, "404 page not found")),
     };
     doors.fault(Some(fault));
     sleep(seconds(random, 10, 120)).await;
@@ -259,5 +259,5 @@ fn person(sim: &KuredSimulation) -> Person<'_> {
 
 pub(crate) async fn cancel(sim: &KuredSimulation, node: &str) {
     let Some(name) = sim.record(node).and_then(|record| record.metadata.name) else { return };
-    person(sim).says_in(&name, Field::Cancel, false).await;
+    person(sim).send_to(&name, Field::Cancel, false).await;
 }

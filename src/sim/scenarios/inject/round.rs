@@ -14,11 +14,11 @@ use crate::cluster::fixture::{self, METRICS_SERVER};
 use crate::faults::{Family, FaultKind};
 use crate::invariants::views::{boot_id, in_flight, is_cordoned, label, phase};
 use crate::random::Random;
-use crate::scenarios::round::{LOOK, RESTART, Shape, is_active, node_of, records};
+use crate::scenarios::round::{POLL_INTERVAL, RESTART, Shape, is_active, node_of, records};
 use crate::scenarios::{Person, Simulation};
 
 /// Looks for the moment that an event needs before it is given up.
-const LOOKS: usize = 60;
+const MAX_POLLS: usize = 60;
 
 /// Lets one thing after another befall the round for as long as its plan says; then requests go well again.
 pub(crate) async fn run(sim: &Simulation, shape: &Shape) {
@@ -34,7 +34,7 @@ pub(crate) async fn run(sim: &Simulation, shape: &Shape) {
             inject(sim, kind, &mut random).await;
         } else {
             let (node, lasts) = (random.pick(shape.nodes).unwrap_or_default(), seconds(&mut random, 5, 50));
-            Event { sim, kind, node, lasts, person: Person::new(sim, "colleague") }.inject(&mut random).await;
+            Event { sim, kind, node, duration: lasts, person: Person::new(sim, "colleague") }.inject(&mut random).await;
         }
     }
 }
@@ -43,7 +43,7 @@ struct Event<'a> {
     sim: &'a Simulation,
     kind: FaultKind,
     node: &'a str,
-    lasts: Duration,
+    duration: Duration,
     person: Person<'a>,
 }
 
@@ -52,41 +52,41 @@ impl Event<'_> {
     async fn inject(&self, random: &mut Random) -> Option<()> {
         let (sim, node) = (self.sim, self.node);
         match self.kind {
-            FaultKind::NeverBack => return self.never_back().await,
+            FaultKind::NeverBack => return self.keep_powered_off().await,
             FaultKind::Cordons => return self.cordon().await,
             FaultKind::EditsSettings => return self.edit(random).await,
-            FaultKind::SameBoot => self.same_boot().await?,
-            FaultKind::NodeReplaced => self.replace_node(node_of(&*self.awaited(in_flight).await?))?,
-            FaultKind::CopyFails => self.fail_copies(|place| place == node)?,
-            FaultKind::VolumeFaulted => self.fail_copies(|_| true)?,
+            FaultKind::SameBoot => self.skip_reboot().await?,
+            FaultKind::NodeReplaced => self.replace_node(node_of(&*self.wait_for_record(in_flight).await?))?,
+            FaultKind::CopyFails => self.fail_replicas(|place| place == node)?,
+            FaultKind::VolumeFaulted => self.fail_replicas(|_| true)?,
             FaultKind::ManagerDies => self.delete_pod("longhorn.io/node", node).await?,
             FaultKind::PrimaryDies => self.delete_pod("cnpg.io/instanceRole", "primary").await?,
             FaultKind::MetricsGone => self.delete_pod("k8s-app", METRICS_SERVER).await?,
             FaultKind::K3sRestarts => sim.with(|world, inner, now| world.restart_k3s(inner, node, RESTART, now)),
-            FaultKind::PowerCut => power_cycle(sim, self.lasts).await,
+            FaultKind::PowerCut => power_cycle(sim, self.duration).await,
             FaultKind::BootsTwice => {
                 let when = random.one_of(["Verifying", "Settling"]);
-                let record = self.awaited(|record| phase(record) == when).await?;
-                sim.with(|world, inner, now| world.reboot(inner, node_of(&record), self.lasts, now));
+                let record = self.wait_for_record(|record| phase(record) == when).await?;
+                sim.with(|world, inner, now| world.reboot(inner, node_of(&record), self.duration, now));
             }
             FaultKind::ReceiverDown => {
                 let before = sim.mail.refused();
-                sim.mail.set_away(true);
-                if self.awaited(|_| sim.mail.refused() > before).await.is_some() {
+                sim.mail.set_down(true);
+                if self.wait_for_record(|_| sim.mail.refused() > before).await.is_some() {
                     sim.record_fault(self.kind, true);
                 }
-                sleep(self.lasts).await;
-                sim.mail.set_away(false);
+                sleep(self.duration).await;
+                sim.mail.set_down(false);
                 return Some(());
             }
             FaultKind::Uncordons => {
                 let record = self.record(|record| self.is_cordoned(node_of(record)))?;
-                self.person.cordons(node_of(&record), false).await;
+                self.person.set_cordon(node_of(&record), false).await;
             }
-            FaultKind::Cancels => self.person.says_in(object::name(&*self.run()?), Field::Cancel, false).await,
+            FaultKind::Cancels => self.person.send_to(object::name(&*self.run()?), Field::Cancel, false).await,
             FaultKind::DeletesRecord => {
                 let path = format!("/apis/maint.dev/v1alpha1/maintenances/{}", object::name(&*self.run()?));
-                self.person.deletes(&path).await.then_some(())?;
+                self.person.delete(&path).await.then_some(())?;
             }
             _ => return None,
         }
@@ -94,8 +94,8 @@ impl Event<'_> {
         Some(())
     }
 
-    fn record(&self, is_meant: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
-        records(self.sim).into_iter().find(|record| is_meant(record))
+    fn record(&self, predicate: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
+        records(self.sim).into_iter().find(|record| predicate(record))
     }
 
     /// The run in flight, else one that waits.
@@ -104,13 +104,13 @@ impl Event<'_> {
     }
 
     /// Waits for a record to be so, while one is not over.
-    async fn awaited(&self, is_meant: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
-        for _ in 0..LOOKS {
-            if let Some(record) = self.record(&is_meant) {
+    async fn wait_for_record(&self, predicate: impl Fn(&Value) -> bool) -> Option<Arc<Value>> {
+        for _ in 0..MAX_POLLS {
+            if let Some(record) = self.record(&predicate) {
                 return Some(record);
             }
             self.run()?;
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         None
     }
@@ -119,35 +119,36 @@ impl Event<'_> {
         self.sim.object(&ObjectKey::node(node)).is_some_and(|node| is_cordoned(&node))
     }
 
-    async fn never_back(&self) -> Option<()> {
+    async fn keep_powered_off(&self) -> Option<()> {
         let is_down = |record: &Value| self.sim.with(|world, _, _| world.is_down(node_of(record)));
-        let record = self.awaited(|record| phase(record) == "Returning" && is_down(record)).await?;
+        let record = self.wait_for_record(|record| phase(record) == "Returning" && is_down(record)).await?;
         self.sim.with(|world, inner, now| world.power_off(inner, node_of(&record), now));
         self.sim.record_fault(self.kind, true);
-        self.awaited(|record| phase(record) == "Held").await;
-        sleep(self.lasts).await;
+        self.wait_for_record(|record| phase(record) == "Held").await;
+        sleep(self.duration).await;
         self.sim.with(|world, _, now| world.power_on(node_of(&record), now));
         Some(())
     }
 
-    async fn same_boot(&self) -> Option<()> {
+    async fn skip_reboot(&self) -> Option<()> {
         let is_acting = |record: &Value| phase(record) == "Returning" && object::text(record, "/spec/action") == "pod";
         let before = self.record(is_acting).map(|record| object::uid(&record).to_owned());
         self.sim.with(|world, _, _| world.settings().reboot_does_nothing = true);
-        let met = self.awaited(|record| is_acting(record) && before.as_deref() != Some(object::uid(record))).await;
+        let met =
+            self.wait_for_record(|record| is_acting(record) && before.as_deref() != Some(object::uid(record))).await;
         // Its pod has to start first.
-        sleep(2 * LOOK).await;
+        sleep(2 * POLL_INTERVAL).await;
         self.sim.with(|world, _, _| world.settings().reboot_does_nothing = false);
         met.map(drop)
     }
 
     async fn cordon(&self) -> Option<()> {
         (!self.is_cordoned(self.node)).then_some(())?;
-        self.person.cordons(self.node, true).await;
+        self.person.set_cordon(self.node, true).await;
         self.sim.record_fault(self.kind, true);
-        sleep(self.lasts).await;
+        sleep(self.duration).await;
         if self.person.has_cordoned(self.node) {
-            self.person.cordons(self.node, false).await;
+            self.person.set_cordon(self.node, false).await;
         }
         Some(())
     }
@@ -164,17 +165,17 @@ impl Event<'_> {
         })
     }
 
-    fn fail_copies(&self, meant: impl Fn(&str) -> bool) -> Option<()> {
+    fn fail_replicas(&self, predicate: impl Fn(&str) -> bool) -> Option<()> {
         self.sim.with(|world, _, now| {
             let mut attached = world.longhorn()?.volumes.values_mut().filter(|volume| volume.attached_to().is_some());
-            attached.any(|volume| volume.fail(&meant, now)).then_some(())
+            attached.any(|volume| volume.fail(&predicate, now)).then_some(())
         })
     }
 
     async fn delete_pod(&self, key: &str, value: &str) -> Option<()> {
         let pod = self.sim.cluster.lock().store.all("", "pods").find(|pod| label(pod, key) == Some(value)).cloned()?;
         let path = format!("/api/v1/namespaces/{}/pods/{}", object::namespace(&pod), object::name(&pod));
-        self.person.deletes(&path).await.then_some(())
+        self.person.delete(&path).await.then_some(())
     }
 
     async fn edit(&self, random: &mut Random) -> Option<()> {
@@ -189,7 +190,7 @@ impl Event<'_> {
         self.sim.record_fault(self.kind, true);
         self.roll_out(Some(settings));
         // Long enough for a new process to lead.
-        sleep(Duration::from_secs(45) + self.lasts).await;
+        sleep(Duration::from_secs(45) + self.duration).await;
         self.roll_out(None);
         Some(())
     }
@@ -202,14 +203,14 @@ impl Event<'_> {
 }
 
 /// Every node and the service go down at once; after a while the power is back.
-pub(crate) async fn power_cycle(sim: &Simulation, dark: Duration) {
+pub(crate) async fn power_cycle(sim: &Simulation, outage: Duration) {
     let nodes: Vec<String> =
         sim.cluster.lock().store.all("", "nodes").map(|node| object::name(node).to_owned()).collect();
     for node in &nodes {
         sim.with(|world, inner, now| world.power_off(inner, node, now));
     }
     kill_replicas(sim);
-    sleep(dark).await;
+    sleep(outage).await;
     for node in &nodes {
         sim.with(|world, _, now| world.power_on(node, now));
     }

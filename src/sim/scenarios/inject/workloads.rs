@@ -138,7 +138,7 @@ impl WorkloadFault {
     }
 
     /// Changes how long things take.
-    pub fn pace(self, settings: &mut cluster::Settings) {
+    pub fn adjust_timing(self, settings: &mut cluster::Settings) {
         match self {
             Self::SlowBudgets(seconds) => settings.budget_lag = Duration::from_secs(seconds),
             Self::SlowStart(seconds) => settings.start = Duration::from_secs(seconds),
@@ -148,7 +148,7 @@ impl WorkloadFault {
 
     /// One of each kind, by chance how bad.
     pub fn all(random: &mut Random) -> Vec<Self> {
-        let mut all = Self::passing(random).to_vec();
+        let mut all = Self::transient(random).to_vec();
         all.push(Self::EndingNamespace);
         all.extend(Self::ENDLESS);
         all
@@ -158,7 +158,7 @@ impl WorkloadFault {
     const ENDLESS: [Self; 3] = [Self::Finalizer(None), Self::Stuck, Self::Webhook(None)];
 
     /// What ends by itself, or lets the drain go on.
-    fn passing(random: &mut Random) -> [Self; 7] {
+    fn transient(random: &mut Random) -> [Self; 7] {
         [
             Self::SlowBudgets(1 + random.below(8)),
             Self::SlowStart(3 + random.below(12)),
@@ -172,7 +172,7 @@ impl WorkloadFault {
 
     /// Some of them, by chance.
     pub fn draw(random: &mut Random) -> Vec<Self> {
-        let all = Self::passing(random);
+        let all = Self::transient(random);
         let mut drawn: Vec<Self> = all.into_iter().filter(|_| random.chance(400)).collect();
         // What never ends is there now and then, and ends the run at its deadline.
         for endless in Self::ENDLESS {
@@ -195,7 +195,7 @@ pub fn distinct(mut drawn: Vec<WorkloadFault>) -> Vec<WorkloadFault> {
 
 /// How often each kind of trouble was hit, with what made the drain hard: it was if the service asked for such a pod's
 /// eviction, or for any where it slows all.
-pub(crate) fn met(
+pub(crate) fn count_hits(
     workload_faults: &[WorkloadFault],
     history: &History,
     others: &BTreeMap<FaultKind, u64>,
@@ -214,7 +214,7 @@ pub(crate) fn met(
 }
 
 /// What ends the troubles that nobody else ends: the webhook is gone, the namespace's objects are deleted.
-pub fn relent(inner: &mut Inner, now: Timestamp) {
+pub fn clear(inner: &mut Inner, now: Timestamp) {
     inner.store.webhooks.remove("drain.example.com");
     let Some(kind) = inner.store.kinds().find("", "v1", "pods").cloned() else { return };
     inner.store.remove(&ObjectKey::new("apps", "statefulsets", "leaving", "leaving"));
@@ -228,7 +228,7 @@ pub fn relent(inner: &mut Inner, now: Timestamp) {
 }
 
 /// The namespace begins to end; nothing can be created in it from now on.
-pub fn leave(inner: &mut Inner, now: Timestamp) {
+pub fn terminate_namespace(inner: &mut Inner, now: Timestamp) {
     inner.store.edit(&ObjectKey::new("", "namespaces", "", "leaving"), |namespace| {
         let at = json!(crate::apiserver::object::seconds(now));
         crate::apiserver::object::set_meta(namespace, "deletionTimestamp", at);

@@ -9,7 +9,7 @@ use super::{NODES, defaults};
 use crate::fakes::kured::settings::Settings as Flags;
 use crate::faults::{Chances, Family, FaultKind};
 use crate::random::Random;
-use crate::scenarios::inject::kured::lock_before;
+use crate::scenarios::inject::kured::initial_lock;
 use crate::scenarios::{Plan, Setup};
 
 /// What a seed draws.
@@ -19,7 +19,7 @@ pub struct Chaos {
     /// What the lock says before the night begins.
     pub lock: Option<&'static str>,
     /// Whether somebody tidies kured's lock in the end.
-    pub tidies: bool,
+    pub cleans_lock: bool,
     /// Seed, faults of requests, and how long chance reigns.
     pub plan: Plan,
 }
@@ -38,14 +38,14 @@ impl Chaos {
         flags.concurrency = [1, 1, 1, 2][one_of(4)];
         flags.lock_ttl = [0, 0, 0, 0, 90, 1800].map(seconds)[one_of(6)];
         flags.annotate_nodes = one_of(5) > 0;
-        let lock = lock_before(one_of(12));
+        let lock = initial_lock(one_of(12));
         // About a third of all kinds; oftener those that need a go in the midst of trouble.
         let thirds = |kind| if matches!(kind, FaultKind::LockWrite | FaultKind::KillHolder) { 2 } else { 1 };
         let events = Family::Kured.events().into_iter().filter(|kind| one_of(3) < thirds(*kind)).collect();
-        let tidies = one_of(2) == 0;
+        let cleans_lock = one_of(2) == 0;
         let chances = Chances::drawn(4, || [0, 0, 1, 3, 8][one_of(5)]);
         let chaos = Duration::from_secs(120 + random.below(900));
-        Self { flags, lock, tidies, plan: Plan { seed, chances, chaos, events, ..Plan::default() } }
+        Self { flags, lock, cleans_lock, plan: Plan { seed, chances, chaos, events, ..Plan::default() } }
     }
 
     /// The kinds of trouble that the night can have.

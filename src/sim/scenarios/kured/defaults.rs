@@ -39,23 +39,23 @@ pub(super) fn daemon_set_key() -> ObjectKey {
 
 /// The DaemonSet with the flags that the processes have.
 pub(super) fn daemon_set(flags: &Flags) -> Value {
-    let mut words = vec![
+    let mut args = vec![
         format!("--period={}s", flags.period.as_secs()),
         format!("--drain-timeout={}s", flags.drain_timeout.as_secs()),
         format!("--concurrency={}", flags.concurrency),
         format!("--prometheus-url={URL}$(KURED_NODE_ID)"),
     ];
     if flags.annotate_nodes {
-        words.push("--annotate-nodes".to_owned());
+        args.push("--annotate-nodes".to_owned());
     }
     if !flags.lock_ttl.is_zero() {
-        words.push(format!("--lock-ttl={}s", flags.lock_ttl.as_secs()));
+        args.push(format!("--lock-ttl={}s", flags.lock_ttl.as_secs()));
     }
     if !flags.drain_delay.is_zero() {
-        words.push(format!("--drain-delay={}s", flags.drain_delay.as_secs()));
+        args.push(format!("--drain-delay={}s", flags.drain_delay.as_secs()));
     }
     let version = format!("1.{}.{}", flags.version.minor, flags.version.patch);
-    let mut set = objects::daemonset(Form::Manifest, NAMESPACE, &version, &words);
+    let mut set = objects::daemonset(Form::Manifest, NAMESPACE, &version, &args);
     // An API server puts this on every DaemonSet (k8s.io/kubernetes pkg/apis/apps/v1/conversion.go), so that there always
     // is a map of annotations.
     object::annotate(&mut set, "deprecated.daemonset.template.generation", "1");

@@ -95,18 +95,18 @@ impl KuredResult {
     /// Nodes in the order in which runs cordoned them.
     #[must_use]
     pub fn order(&self) -> Vec<&str> {
-        let began = |record: &Maintenance| {
+        let cordoned_at = |record: &Maintenance| {
             let timeline = &record.status.as_ref()?.timeline;
             timeline.iter().find(|entry| entry.phase.as_str() == "Cordoning").map(|entry| entry.at.to_string())
         };
         let mut found: Vec<(String, &str)> =
-            self.end.records.iter().filter_map(|one| Some((began(one)?, one.spec.node_name.as_str()))).collect();
+            self.end.records.iter().filter_map(|one| Some((cordoned_at(one)?, one.spec.node_name.as_str()))).collect();
         found.sort();
         found.into_iter().map(|(_, node)| node).collect()
     }
 
     /// What stopped runs that were in flight, each time that it changed: the record keeps the last look alone.
-    fn held_up(&self) -> Vec<String> {
+    fn blocking_findings(&self) -> Vec<String> {
         let mut lines: Vec<String> = Vec::new();
         for step in &self.history.steps {
             let records = step.changes.iter().filter(|change| change.key.resource.resource == "maintenances");
@@ -124,7 +124,7 @@ impl KuredResult {
 
     /// What a person would read of the records, the reports, and kured's logs.
     #[must_use]
-    pub fn story(&self) -> String {
+    pub fn details(&self) -> String {
         let mut lines = Vec::new();
         for record in &self.end.records {
             let status = record.status.clone().unwrap_or_default();
@@ -135,7 +135,7 @@ impl KuredResult {
             lines.extend(waits.map(|entry| format!("not delivered: {}", entry.kind)));
             lines.push(format!("kured {:?} asked {:?}", status.kured, record.metadata.annotations));
         }
-        lines.extend(self.held_up());
+        lines.extend(self.blocking_findings());
         for report in &self.end.reports {
             lines.push(format!("=== {:?} {:?}", report.metadata.name, report.status));
         }
@@ -151,47 +151,48 @@ impl KuredResult {
 impl Scenario {
     /// What differs from what the scenario says.
     #[must_use]
-    pub fn differences(&self, night: &KuredResult) -> Vec<String> {
+    pub fn differences(&self, result: &KuredResult) -> Vec<String> {
         let mut found = Vec::new();
-        let mut differ = |what: &str, seen: String, wanted: String| {
-            if seen != wanted {
-                found.push(format!("{what}: {seen}, wanted {wanted}"));
+        let mut differ = |what: &str, actual: String, expected: String| {
+            if actual != expected {
+                found.push(format!("{what}: {actual}, wanted {expected}"));
             }
         };
         let mut ends: Vec<(String, String, String)> =
-            night.runs().into_iter().map(|run| (run.node, run.phase, run.outcome)).collect();
+            result.runs().into_iter().map(|run| (run.node, run.phase, run.outcome)).collect();
         // By node, and of one node by creation.
         ends.sort_by(|a, b| a.0.cmp(&b.0));
-        let wanted: Vec<(String, String, String)> =
+        let expected: Vec<(String, String, String)> =
             self.ends.iter().map(|(a, b, c)| ((*a).to_owned(), (*b).to_owned(), (*c).to_owned())).collect();
-        differ("records", format!("{ends:?}"), format!("{wanted:?}"));
+        differ("records", format!("{ends:?}"), format!("{expected:?}"));
         if let Some(order) = self.order {
-            differ("order", format!("{:?}", night.order()), format!("{order:?}"));
+            differ("order", format!("{:?}", result.order()), format!("{order:?}"));
         }
-        differ("boots", format!("{:?}", night.end.boots.values().collect::<Vec<_>>()), format!("{:?}", self.boots));
-        let grants = (begun(&night.history, "/status/intent"), begun(&night.history, "/status/kured/closing"));
+        differ("boots", format!("{:?}", result.end.boots.values().collect::<Vec<_>>()), format!("{:?}", self.boots));
+        let grants =
+            (times_set(&result.history, "/status/intent"), times_set(&result.history, "/status/kured/closing"));
         differ("grants and closings", format!("{:?}", grants), format!("{:?}", self.grants));
-        let status = night.end.reports.first().and_then(|report| report.status.clone()).unwrap_or_default();
+        let status = result.end.reports.first().and_then(|report| report.status.clone()).unwrap_or_default();
         differ("verdict", status.verdict.clone(), self.verdict.to_owned());
         let text = status.outbox.first().map(|entry| entry.text.clone()).unwrap_or_default();
-        for part in self.says {
+        for part in self.report_contains {
             differ(&format!("the report says `{part}`"), text.contains(part).to_string(), "true".to_owned());
         }
-        let lock = night.end.lock.clone().unwrap_or_default();
-        let as_wanted = if self.lock.is_empty() { lock.is_empty() } else { lock.contains(self.lock) };
-        if !as_wanted {
+        let lock = result.end.lock.clone().unwrap_or_default();
+        let as_expected = if self.lock.is_empty() { lock.is_empty() } else { lock.contains(self.lock) };
+        if !as_expected {
             found.push(format!("the lock is `{lock}`, wanted `{}`", self.lock));
         }
-        for (what, holds) in [
-            ("it came to rest", night.finished),
+        for (what, condition) in [
+            ("it came to rest", result.finished),
             (
                 "one report, delivered",
-                night.end.reports.len() == 1 && night.end.delivered.iter().any(|kind| kind == "report"),
+                result.end.reports.len() == 1 && result.end.delivered.iter().any(|kind| kind == "report"),
             ),
-            ("only what is held is cordoned", night.end.cordoned == self.cordoned),
-            ("no invariant was broken", night.violations.is_empty()),
+            ("only what is held is cordoned", result.end.cordoned == self.cordoned),
+            ("no invariant was broken", result.violations.is_empty()),
         ] {
-            if !holds {
+            if !condition {
                 found.push(format!("not so: {what}"));
             }
         }
@@ -209,16 +210,16 @@ impl KuredSimulation {
             report.status.as_ref().is_some_and(|status| !status.verdict.is_empty() && delivered(&status.outbox))
         });
         reported
-            && !self.lock().is_some_and(|text| has_lock_of_ours(&text))
+            && !self.lock().is_some_and(|text| has_maint_lock(&text))
             && self.records().iter().all(|record| {
                 let phase = record.phase();
-                let told = record.status.as_ref().is_none_or(|status| delivered(&status.outbox));
-                let let_go =
-                    record.metadata.finalizers.as_ref().is_none_or(Vec::is_empty) || self.keeps_for_garbage(record);
+                let notified = record.status.as_ref().is_none_or(|status| delivered(&status.outbox));
+                let finalized = record.metadata.finalizers.as_ref().is_none_or(Vec::is_empty)
+                    || self.is_blocked_by_unreadable_lock(record);
                 match phase.as_str() {
                     "Pending" => true,
-                    "Held" => told,
-                    _ => phase.is_terminal() && told && let_go,
+                    "Held" => notified,
+                    _ => phase.is_terminal() && notified && finalized,
                 }
             })
     }
@@ -226,7 +227,7 @@ impl KuredSimulation {
 
 impl KuredSimulation {
     /// Whether a record that is over is kept because a lock cannot be read.
-    fn keeps_for_garbage(&self, record: &Maintenance) -> bool {
+    fn is_blocked_by_unreadable_lock(&self, record: &Maintenance) -> bool {
         let says = record.status.as_ref().is_some_and(|status| status.message.contains(LOCK_NOT_KNOWN));
         says && self.lock().is_some_and(|text| is_garbage(&text))
     }
@@ -234,19 +235,20 @@ impl KuredSimulation {
 
 /// Whether maint has an entry in a lock.
 #[must_use]
-pub fn has_lock_of_ours(text: &str) -> bool {
+pub fn has_maint_lock(text: &str) -> bool {
     let daemon_set = serde_json::json!({"metadata": {"annotations": {KURED_LOCK: text}}});
     locks(&daemon_set).iter().any(|entry| entry.get("maint").is_some())
 }
 
 /// How often something appeared in the status of a record.
-fn begun(history: &History, pointer: &str) -> usize {
-    let there = |record: &Value| record.pointer(pointer).is_some_and(|value| !value.is_null());
+fn times_set(history: &History, pointer: &str) -> usize {
+    let is_set = |record: &Value| record.pointer(pointer).is_some_and(|value| !value.is_null());
     let changes = history.steps.iter().flat_map(|step| &step.changes);
-    let ours = changes.filter(|change| change.key.resource.resource == "maintenances");
-    ours.filter(|change| {
-        change.after.as_ref().is_some_and(|after| there(after))
-            && !change.before.as_ref().is_some_and(|before| there(before))
-    })
-    .count()
+    let maintenances = changes.filter(|change| change.key.resource.resource == "maintenances");
+    maintenances
+        .filter(|change| {
+            change.after.as_ref().is_some_and(|after| is_set(after))
+                && !change.before.as_ref().is_some_and(|before| is_set(before))
+        })
+        .count()
 }

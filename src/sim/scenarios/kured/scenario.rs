@@ -33,11 +33,11 @@ pub struct Scenario {
     /// Changes the cluster before the night begins.
     pub prepare: fn(&mut Inner, Timestamp),
     /// The nodes that the replicas' pods begin on; none where they run outside the cluster.
-    pub seats: Option<[&'static str; 2]>,
+    pub replica_nodes: Option<[&'static str; 2]>,
     /// Changes the settings of the service.
     pub configure: fn(&mut Settings),
     /// The nodes whose sentinel is there from the beginning.
-    pub wants: &'static [&'static str],
+    pub sentinels: &'static [&'static str],
     /// What people and the outside do.
     pub(crate) script: Script,
     /// Node, phase and outcome of each record, by node and then by creation.
@@ -51,7 +51,7 @@ pub struct Scenario {
     /// The report's verdict.
     pub verdict: &'static str,
     /// What the report's message says.
-    pub says: &'static [&'static str],
+    pub report_contains: &'static [&'static str],
     /// kured's lock at the end, as a part of its text; empty for none.
     pub lock: &'static str,
     /// Nodes that are cordoned at the end.
@@ -64,7 +64,8 @@ impl Scenario {
     pub fn setup(&self, plan: &Plan) -> Setup<'_> {
         let mut flags = super::defaults::flags();
         (self.flags)(&mut flags);
-        let mut setup = Setup { seats: self.seats, ..super::setup(plan, flags, self.wants, self.prepare) };
+        let mut setup =
+            Setup { replica_nodes: self.replica_nodes, ..super::setup(plan, flags, self.sentinels, self.prepare) };
         (self.configure)(&mut setup.settings);
         setup
     }
@@ -81,54 +82,54 @@ impl Scenario {
     }
 }
 
-const PROVEN: &[(&str, &str, &str)] =
+const ALL_VERIFIED: &[(&str, &str, &str)] =
     &[("n1", "Succeeded", "Proven"), ("n2", "Succeeded", "Proven"), ("n3", "Succeeded", "Proven")];
 
 /// A night in which all goes well.
-pub(crate) const WELL: Scenario = Scenario {
+pub(crate) const SUCCESS: Scenario = Scenario {
     name: "",
     flags: |_| {},
     prepare: |_, _| {},
-    seats: None,
+    replica_nodes: None,
     configure: |_| {},
-    wants: &NODES,
+    sentinels: &NODES,
     script: |_| Box::pin(async {}),
-    ends: PROVEN,
+    ends: ALL_VERIFIED,
     order: None,
     boots: [1, 1, 1],
     grants: (3, 0),
     verdict: "done",
-    says: &["3 nodes maintained and proven"],
+    report_contains: &["3 nodes maintained and proven"],
     lock: "",
     cordoned: &[],
 };
 
 /// What is left of a night in which nobody may go.
-pub(crate) const NOBODY: Scenario = Scenario {
+pub(crate) const ALL_BLOCKED: Scenario = Scenario {
     ends: &[("n1", "Pending", ""), ("n2", "Pending", ""), ("n3", "Pending", "")],
     order: Some(&[]),
     boots: [0, 0, 0],
     grants: (0, 0),
     verdict: "waiting",
-    says: &["3 nodes waiting"],
-    ..WELL
+    report_contains: &["3 nodes waiting"],
+    ..SUCCESS
 };
 
 /// A drain that does not begin at once, so that something may come between the lock and its end.
-const fn slow(flags: &mut Flags) {
+const fn delay_drain(flags: &mut Flags) {
     flags.drain_delay = Duration::from_secs(10);
 }
 
 /// All scenarios.
 pub const SCENARIOS: &[Scenario] = &[
-    Scenario { name: "in-order", ..WELL },
-    Scenario { name: "nobody-hears", script: |sim| Box::pin(nobody_hears(sim)), ..WELL },
+    Scenario { name: "in-order", ..SUCCESS },
+    Scenario { name: "nobody-hears", script: |sim| Box::pin(receiver_down(sim)), ..SUCCESS },
     Scenario {
         name: "observe",
         configure: |settings| settings.mode = Mode::Observe,
         verdict: "observed",
-        says: &["mode observe keeps kured waiting since", "would have begun with n1, n3, n2"],
-        ..NOBODY
+        report_contains: &["mode observe keeps kured waiting since", "would have begun with n1, n3, n2"],
+        ..ALL_BLOCKED
     },
     // A volume whose only copy is on n2 stops that node alone; one that rebuilds stops everybody, see the next.
     Scenario {
@@ -138,101 +139,107 @@ pub const SCENARIOS: &[Scenario] = &[
         boots: [1, 0, 1],
         grants: (2, 0),
         verdict: "waiting",
-        says: &["2 nodes maintained and proven", "1 node waiting (n2)", "sole"],
-        ..WELL
+        report_contains: &["2 nodes maintained and proven", "1 node waiting (n2)", "sole"],
+        ..SUCCESS
     },
     Scenario {
         name: "volume-rebuilds",
         prepare: rebuilding,
-        says: &["3 nodes waiting", "VolumeRebuilding", "data"],
-        ..NOBODY
+        report_contains: &["3 nodes waiting", "VolumeRebuilding", "data"],
+        ..ALL_BLOCKED
     },
     Scenario {
         name: "drain-fails",
-        flags: slow,
-        wants: &["n1", "n2"],
+        flags: delay_drain,
+        sentinels: &["n1", "n2"],
         script: |sim| Box::pin(drain_fails(sim)),
         ends: &[("n1", "Failed", "KuredDrainFailed"), ("n1", "Pending", ""), ("n2", "Pending", "")],
         order: Some(&["n1"]),
         boots: [0, 0, 0],
         grants: (1, 1),
         verdict: "attention",
-        says: &["1 node not maintained (n1)", "KuredDrainFailed"],
-        ..WELL
+        report_contains: &["1 node not maintained (n1)", "KuredDrainFailed"],
+        ..SUCCESS
     },
     Scenario {
         name: "command-fails",
-        wants: &["n1"],
+        sentinels: &["n1"],
         script: |sim| Box::pin(async { sim.kureds.break_reboot("n1", true) }),
         ends: &[("n1", "Failed", "KuredDrainFailed"), ("n1", "Pending", "")],
         order: Some(&["n1"]),
         boots: [0, 0, 0],
         grants: (2, 2),
         verdict: "attention",
-        says: &["1 node not maintained (n1)"],
-        ..WELL
+        report_contains: &["1 node not maintained (n1)"],
+        ..SUCCESS
     },
     Scenario {
         name: "command-fails-once",
-        wants: &["n1"],
+        sentinels: &["n1"],
         script: |sim| Box::pin(command_fails_once(sim)),
         grants: (2, 1),
-        ..ONE
+        ..ONE_NODE
     },
-    Scenario { name: "withdrawn", wants: &["n1"], script: |sim| Box::pin(withdrawn(sim)), grants: (2, 1), ..ONE },
+    Scenario {
+        name: "withdrawn",
+        sentinels: &["n1"],
+        script: |sim| Box::pin(withdrawn(sim)),
+        grants: (2, 1),
+        ..ONE_NODE
+    },
     // kured heard go, and its lock comes 45 s later: the gate that fails meanwhile has us take the lock first.
     Scenario {
         name: "withdrawn-under-way",
-        wants: &["n1"],
-        script: |sim| Box::pin(withdrawn_under_way(sim)),
+        sentinels: &["n1"],
+        script: |sim| Box::pin(withdrawn_during_lock_write(sim)),
         grants: (2, 1),
-        ..ONE
+        ..ONE_NODE
     },
     Scenario {
         name: "wiped-while-down",
         script: |sim| Box::pin(wiped_while_down(sim)),
         // Its Node still says Ready then.
         grants: (3, 1),
-        ..WELL
+        ..SUCCESS
     },
     Scenario {
         name: "wiped-while-draining",
-        flags: slow,
+        flags: delay_drain,
         script: |sim| Box::pin(wiped_while_draining(sim)),
         grants: (3, 1),
-        ..WELL
+        ..SUCCESS
     },
     Scenario {
         name: "ghost",
         prepare: |inner, _| hold_lock(inner, GHOST),
-        says: &["3 nodes waiting", "KuredLockHeld", "n9"],
+        report_contains: &["3 nodes waiting", "KuredLockHeld", "n9"],
         lock: "n9",
-        ..NOBODY
+        ..ALL_BLOCKED
     },
     Scenario {
         name: "garbage",
         prepare: |inner, _| hold_lock(inner, "garbage"),
-        says: &["3 nodes waiting", "KuredLockUnreadable"],
+        report_contains: &["3 nodes waiting", "KuredLockUnreadable"],
         lock: "garbage",
-        ..NOBODY
+        ..ALL_BLOCKED
     },
     Scenario {
         name: "foreign-holder",
-        wants: &["n1", "n2"],
+        sentinels: &["n1", "n2"],
         script: |sim| Box::pin(foreign_holder(sim)),
         ends: &[("n1", "Pending", ""), ("n2", "Pending", "")],
-        says: &["2 nodes waiting", "KuredLockHeld"],
+        report_contains: &["2 nodes waiting", "KuredLockHeld"],
         lock: "n3",
-        ..NOBODY
+        ..ALL_BLOCKED
     },
-    Scenario { name: "concurrency-2", flags: |flags| flags.concurrency = 2, lock: r#""locks":[]"#, ..WELL },
+    Scenario { name: "concurrency-2", flags: |flags| flags.concurrency = 2, lock: r#""locks":[]"#, ..SUCCESS },
     // The lock is written, then the process dies: the next one takes that for its return.
     Scenario {
         name: "kured-restarts",
-        wants: &["n1"],
+        sentinels: &["n1"],
         script: |sim| Box::pin(async { kured_restarts(sim) }),
         grants: (2, 1),
-        ..ONE
+        ..ONE_NODE
     },
     Scenario {
         name: "superseded",
@@ -248,19 +255,19 @@ pub const SCENARIOS: &[Scenario] = &[
             ("n3", "Succeeded", "Proven"),
         ],
         // His run began before the window did, and is none of it.
-        says: &["2 nodes maintained and proven (n1, n2)"],
-        ..WELL
+        report_contains: &["2 nodes maintained and proven (n1, n2)"],
+        ..SUCCESS
     },
-    Scenario { name: "leader-on-n1", seats: Some(["n1", "n2"]), ..WELL },
+    Scenario { name: "leader-on-n1", replica_nodes: Some(["n1", "n2"]), ..SUCCESS },
 ];
 
-const ONE: Scenario = Scenario {
+const ONE_NODE: Scenario = Scenario {
     ends: &[("n1", "Succeeded", "Proven")],
     order: Some(&["n1"]),
     boots: [1, 0, 0],
     grants: (1, 0),
-    says: &["1 node maintained and proven (n1)"],
-    ..WELL
+    report_contains: &["1 node maintained and proven (n1)"],
+    ..SUCCESS
 };
 
 /// A lock whose holder is no node of the cluster.
@@ -289,7 +296,7 @@ pub(crate) fn rebuilding(inner: &mut Inner, _: Timestamp) {
 }
 
 /// A volume away from n1 is degraded, or whole again.
-fn degrade(sim: &KuredSimulation, robustness: &str) {
+fn set_robustness(sim: &KuredSimulation, robustness: &str) {
     sim.base.with(|_, inner, _| {
         inner.store.edit(&longhorn("volumes", "logs"), |volume| volume["status"]["robustness"] = json!(robustness));
     });
@@ -306,7 +313,7 @@ fn is_closing(sim: &KuredSimulation, node: &str) -> bool {
 
 /// A pod that no budget lets go appears on n1 once kured has its lock, when nothing can be undone any more.
 async fn drain_fails(sim: &KuredSimulation) {
-    sim.until(|sim| sim.names("n1")).await;
+    sim.until(|sim| sim.lock_names("n1")).await;
     add_blocked_pod(sim, "stubborn", "n1");
     // It goes by itself later, so that only the drain was hit by it.
     sim.until(|sim| sim.record("n1").is_some_and(|record| super::end::Run::of(&record).phase == "Failed")).await;
@@ -315,12 +322,12 @@ async fn drain_fails(sim: &KuredSimulation) {
 
 /// After the start-up of n3's kured, which would take it for its own return, and before the window opens.
 /// The receiver of the messages is away until all nodes are proven.
-async fn nobody_hears(sim: &KuredSimulation) {
-    sim.base.mail.set_away(true);
-    let proven =
+async fn receiver_down(sim: &KuredSimulation) {
+    sim.base.mail.set_down(true);
+    let verified =
         |sim: &KuredSimulation, node: &&str| sim.record(node).is_some_and(|one| one.phase() == Phase::Succeeded);
-    sim.until(|sim| NODES.iter().all(|node| proven(sim, node))).await;
-    sim.base.mail.set_away(false);
+    sim.until(|sim| NODES.iter().all(|node| verified(sim, node))).await;
+    sim.base.mail.set_down(false);
 }
 
 async fn foreign_holder(sim: &KuredSimulation) {
@@ -330,26 +337,26 @@ async fn foreign_holder(sim: &KuredSimulation) {
 
 async fn command_fails_once(sim: &KuredSimulation) {
     sim.kureds.break_reboot("n1", true);
-    sim.until(|sim| sim.names("n1")).await;
-    sim.until(|sim| sim.kureds.lives("n1") > 1).await;
+    sim.until(|sim| sim.lock_names("n1")).await;
+    sim.until(|sim| sim.kureds.start_count("n1") > 1).await;
     sim.kureds.break_reboot("n1", false);
 }
 
 async fn withdrawn(sim: &KuredSimulation) {
     sim.until(|sim| is_granted(sim, "n1")).await;
-    degrade(sim, "degraded");
+    set_robustness(sim, "degraded");
     sim.until(|sim| is_closing(sim, "n1") && sim.lock().is_some()).await;
-    degrade(sim, "healthy");
+    set_robustness(sim, "healthy");
 }
 
-async fn withdrawn_under_way(sim: &KuredSimulation) {
+async fn withdrawn_during_lock_write(sim: &KuredSimulation) {
     // Its first write is the annotation, the second one is the lock.
     sim.base.cluster.lock().faults.on_write("kured-n1", 2, Fault::Delay(Duration::from_secs(45)));
     sim.until(|sim| is_granted(sim, "n1")).await;
     sim.until(|sim| sim.base.cluster.lock().faults.writes("kured-n1") > 1).await;
-    degrade(sim, "degraded");
+    set_robustness(sim, "degraded");
     sim.until(|sim| is_closing(sim, "n1") && sim.lock().is_some()).await;
-    degrade(sim, "healthy");
+    set_robustness(sim, "healthy");
 }
 
 async fn wiped_while_down(sim: &KuredSimulation) {
@@ -358,7 +365,7 @@ async fn wiped_while_down(sim: &KuredSimulation) {
 }
 
 async fn wiped_while_draining(sim: &KuredSimulation) {
-    sim.until(|sim| sim.names("n1")).await;
+    sim.until(|sim| sim.lock_names("n1")).await;
     sleep(Duration::from_secs(3)).await;
     sim.write_lock(GITOPS, None);
 }
@@ -370,10 +377,10 @@ fn kured_restarts(sim: &KuredSimulation) {
 /// A person asks for n3 while its wish waits for the window, as `maint reboot` does it.
 async fn superseded(sim: &KuredSimulation) {
     sim.until(|sim| sim.record("n3").is_some()).await;
-    let Some(wish) = sim.record("n3") else { return };
+    let Some(pending) = sim.record("n3") else { return };
     let clock = Clock::simulated(sim.base.cluster.clock().now());
     let calls = sim.base.calls("person", vec![0, 1, 2], &clock);
-    let requests = Requests::through(calls, clock, sim.base.settings.namespace.clone());
+    let requests = Requests::with_calls(calls, clock, sim.base.settings.namespace.clone());
     let spec = MaintenanceSpec {
         node_name: "n3".to_owned(),
         scope: "reboot".to_owned(),
@@ -389,7 +396,7 @@ async fn superseded(sim: &KuredSimulation) {
     while requests.create(&record).await.is_err() && sim.base.object(&super::record_key(name)).is_none() {
         sleep(Duration::from_secs(1)).await;
     }
-    let old = wish.metadata.name.unwrap_or_default();
+    let old = pending.metadata.name.unwrap_or_default();
     while requests.supersede(&old, name).await.is_err() {
         sleep(Duration::from_secs(1)).await;
     }

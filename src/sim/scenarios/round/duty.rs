@@ -7,7 +7,7 @@ use maint_core::api::{Reason, Trigger, names};
 use maint_engine::request::Field;
 use serde_json::{Value, json};
 
-use super::{LOOK, Shape, Wish, end, is_active, next_wanted, node_of, records};
+use super::{POLL_INTERVAL, RequestMethod, Shape, end, is_active, next_requested, node_of, records};
 use crate::apiserver::object::At as _;
 use crate::apiserver::{ObjectKey, object};
 use crate::clock::sleep;
@@ -17,37 +17,39 @@ use crate::scenarios::{Person, Simulation};
 /// How long k3s takes to start again.
 pub(crate) const RESTART: Duration = Duration::from_secs(15);
 /// How long a held run is left to heal by itself.
-const PATIENCE: jiff::SignedDuration = jiff::SignedDuration::from_secs(30);
+const HELD_GRACE_PERIOD: jiff::SignedDuration = jiff::SignedDuration::from_secs(30);
 
-pub(super) struct Duty<'a> {
+pub(super) struct OnCall<'a> {
     sim: &'a Simulation,
     shape: &'a Shape,
     person: Person<'a>,
     /// Whether the nodes are still left to their annotations.
     unattended: bool,
-    asked: usize,
+    requests: usize,
 }
 
-impl<'a> Duty<'a> {
+impl<'a> OnCall<'a> {
     /// Annotates the nodes where they are wished for so.
-    pub(super) fn begin(sim: &'a Simulation, shape: &'a Shape) -> Self {
-        let unattended = shape.wish == Wish::Annotation;
-        let duty = Self { sim, shape, person: Person::new(sim, "person"), unattended, asked: 0 };
+    pub(super) fn start(sim: &'a Simulation, shape: &'a Shape) -> Self {
+        let unattended = shape.method == RequestMethod::Annotation;
+        let duty = Self { sim, shape, person: Person::new(sim, "person"), unattended, requests: 0 };
         duty.annotate();
         duty
     }
 
     /// Goes from node to node, whatever happens.
-    pub(super) async fn works(&mut self) -> Infallible {
+    pub(super) async fn work(&mut self) -> Infallible {
         loop {
-            self.goes_on().await;
-            sleep(LOOK).await;
+            self.advance().await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
     /// The same until all is done, with an eye on what waits for a person.
-    pub(super) async fn mends(&mut self) {
-        while next_wanted(self.shape, &records(self.sim)).is_some() || !end::left(self.sim, self.shape).is_empty() {
+    pub(super) async fn recover(&mut self) {
+        while next_requested(self.shape, &records(self.sim)).is_some()
+            || !end::unfinished(self.sim, self.shape).is_empty()
+        {
             let records = records(self.sim);
             // After a run that went wrong the window begins no other, and a wish may have gone with its record.
             let went_wrong = |record: &Value| {
@@ -59,59 +61,65 @@ impl<'a> Duty<'a> {
                 self.annotate();
             }
             for record in &records {
-                self.looks_after(record).await;
+                self.intervene(record).await;
             }
-            if end::unproven(self.sim).iter().any(|why| why.contains(Reason::CoreDNSReplicasColocated.as_str())) {
-                self.spreads_dns().await;
+            if end::unverified(self.sim).iter().any(|why| why.contains(Reason::CoreDNSReplicasColocated.as_str())) {
+                self.spread_dns().await;
             }
-            self.goes_on().await;
-            sleep(LOOK).await;
+            self.advance().await;
+            sleep(POLL_INTERVAL).await;
         }
     }
 
-    async fn looks_after(&self, record: &Value) {
+    async fn intervene(&self, record: &Value) {
         let (name, now) = (object::name(record), self.sim.cluster.clock().now());
-        let held_long = || object::time(record, "/status/heldAt").is_some_and(|at| now > at + PATIENCE);
-        let says = |field, accept| self.person.says_in(name, field, accept);
+        let held_long = || object::time(record, "/status/heldAt").is_some_and(|at| now > at + HELD_GRACE_PERIOD);
+        let send = |field, accept| self.person.send_to(name, field, accept);
         if is_active(record) && is_blocked(record, "/reason", Reason::CoreDNSReplicasColocated.as_str()) {
-            self.spreads_dns().await;
+            self.spread_dns().await;
         }
         match (phase(record), object::text(record, "/status/outcome")) {
             ("Pending", _) if !self.unattended && object::text(record, "/spec/trigger") != Trigger::Manual.as_str() => {
-                says(Field::Cancel, false).await;
+                send(Field::Cancel, false).await;
             }
-            ("Held", "NodeDidNotReboot" | "ActionFailed") => says(Field::Cancel, true).await,
-            ("Held", _) if held_long() => says(Field::Resume, false).await,
+            ("Held", "NodeDidNotReboot" | "ActionFailed") => send(Field::Cancel, true).await,
+            ("Held", _) if held_long() => send(Field::Resume, false).await,
             _ => {}
         }
     }
 
     /// Nothing moves a pod that runs: of two on one node, one is deleted.
-    async fn spreads_dns(&self) {
+    async fn spread_dns(&self) {
         let pods: Vec<_> = self.sim.cluster.lock().store.all("", "pods").cloned().collect();
         let dns = pods.iter().filter(|pod| label(pod, "k8s-app") == Some("kube-dns") && object::is_true(pod, "Ready"));
         if let [one, other] = dns.collect::<Vec<_>>()[..]
             && node_of(one) == node_of(other)
         {
-            self.person.deletes(&format!("/api/v1/namespaces/kube-system/pods/{}", object::name(one))).await;
+            self.person.delete(&format!("/api/v1/namespaces/kube-system/pods/{}", object::name(one))).await;
         }
     }
 
     /// Restarts k3s where a record says go, and asks for the next node when nothing is at work.
-    async fn goes_on(&mut self) {
+    async fn advance(&mut self) {
         let records = records(self.sim);
-        let restarts = self.shape.wish == Wish::Restart;
+        let restarts = self.shape.method == RequestMethod::Restart;
         if let Some(record) = records.iter().find(|record| is_active(record)) {
             if restarts && record.at("/status/committedAt").is_some() && record.at("/spec/actionDone").is_none() {
                 self.sim.with(|world, inner, now| world.restart_k3s(inner, node_of(record), RESTART, now));
                 sleep(RESTART).await;
-                self.person.says_in(object::name(record), Field::ActionDone, false).await;
+                self.person.send_to(object::name(record), Field::ActionDone, false).await;
             }
-        } else if let Some(node) = next_wanted(self.shape, &records).filter(|_| !self.unattended) {
-            self.asked += 1;
+        } else if let Some(node) = next_requested(self.shape, &records).filter(|_| !self.unattended) {
+            self.requests += 1;
             let (scope, action) = if restarts { ("service-restart", "external") } else { ("reboot", "pod") };
             self.person
-                .makes((&format!("{node}-asked{}", self.asked), node), Trigger::Manual, scope, action, false)
+                .create_request(
+                    (&format!("{node}-asked{}", self.requests), node),
+                    Trigger::Manual,
+                    scope,
+                    action,
+                    false,
+                )
                 .await;
         }
     }
@@ -126,7 +134,7 @@ impl<'a> Duty<'a> {
                 annotations.remove(names::ANNOTATION_REBOOT_REQUESTED);
             }
         };
-        for node in &self.shape.wanted {
+        for node in &self.shape.requested {
             self.sim.with(|_, inner, _| inner.store.edit(&ObjectKey::node(node), change));
         }
     }

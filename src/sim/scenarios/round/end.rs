@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 
-use super::{Shape, is_active, next_wanted, records};
+use super::{Shape, is_active, next_requested, records};
 use crate::apiserver::object;
 use crate::apiserver::object::At as _;
 use crate::cluster::ACTION_NAMESPACE;
@@ -23,7 +23,7 @@ pub struct RoundEnd {
 
 impl RoundEnd {
     pub(super) fn of(sim: &Simulation, shape: &Shape, history: &History) -> Self {
-        Self { left: [left(sim, shape), undelivered(history)].concat(), shape: shape.clone() }
+        Self { left: [unfinished(sim, shape), undelivered(history)].concat(), shape: shape.clone() }
     }
 }
 
@@ -45,7 +45,7 @@ fn undelivered(history: &History) -> Vec<String> {
     let deleted = last_states(history).into_iter().filter(|record| object::is_deleting(record));
     deleted
         .flat_map(|record| list(record, "/status/outbox"))
-        .filter(|entry| !history.mail.iter().any(|(id, _)| id == object::text(entry, "/id")))
+        .filter(|entry| !history.notifications.iter().any(|(id, _)| id == object::text(entry, "/id")))
         .map(|entry| format!("nobody was told: {}", object::text(entry, "/text")))
         .collect()
 }
@@ -59,9 +59,10 @@ impl RoundResult {
 
     /// What a person would read of the records, and what befell them, by time.
     #[must_use]
-    pub fn story(&self) -> String {
-        let befell = self.injected.iter().map(|(at, kind)| (object::seconds(*at), format!("befell: {}", kind.name())));
-        let (mut lines, mut ends): (Vec<_>, _) = (befell.collect(), Vec::new());
+    pub fn details(&self) -> String {
+        let injected =
+            self.injected.iter().map(|(at, kind)| (object::seconds(*at), format!("befell: {}", kind.name())));
+        let (mut lines, mut ends): (Vec<_>, _) = (injected.collect(), Vec::new());
         for record in last_states(&self.history) {
             let name = object::name(record);
             for entry in list(record, "/status/timeline") {
@@ -85,17 +86,17 @@ fn list<'a>(record: &'a Value, pointer: &str) -> &'a [Value] {
 }
 
 /// What keeps a round from being over: a wish, a run, something of ours, or something that is not whole.
-pub(super) fn left(sim: &Simulation, shape: &Shape) -> Vec<String> {
+pub(super) fn unfinished(sim: &Simulation, shape: &Shape) -> Vec<String> {
     let records = records(sim);
     let mut left: Vec<String> =
-        next_wanted(shape, &records).map(|node| format!("{node} was not maintained")).into_iter().collect();
+        next_requested(shape, &records).map(|node| format!("{node} was not maintained")).into_iter().collect();
     for record in &records {
-        let told = list(record, "/status/outbox").iter().all(|entry| entry.at("/deliveredTo/0").is_some());
-        if is_active(record) || object::has_finalizers(record) || !told {
+        let notified = list(record, "/status/outbox").iter().all(|entry| entry.at("/deliveredTo/0").is_some());
+        if is_active(record) || object::has_finalizers(record) || !notified {
             left.push(format!("record {} is not at rest", object::name(record)));
         }
     }
-    left.extend(unproven(sim));
+    left.extend(unverified(sim));
     sim.with(|world, inner, _| {
         let marked = inner.store.all("", "nodes").filter(|node| is_cordoned(node) || owner(node).is_some());
         left.extend(marked.map(|node| format!("node {} is not given back", object::name(node))));
@@ -104,21 +105,25 @@ pub(super) fn left(sim: &Simulation, shape: &Shape) -> Vec<String> {
         left.extend(odd.map(|pod| format!("pod {} is left over, or not Ready", object::name(pod))));
         let volumes = world.longhorn().into_iter().flat_map(|longhorn| &longhorn.volumes);
         left.extend(
-            volumes.filter(|(_, volume)| !volume.is_whole()).map(|(name, _)| format!("volume {name} is not whole")),
+            volumes
+                .filter(|(_, volume)| !volume.is_fully_replicated())
+                .map(|(name, _)| format!("volume {name} is not whole")),
         );
     });
     left
 }
 
 /// Boots without their proof, and post-checks or sweeps that are not clear and told.
-pub(super) fn unproven(sim: &Simulation) -> Vec<String> {
+pub(super) fn unverified(sim: &Simulation) -> Vec<String> {
     let inner = sim.cluster.lock();
-    let is_proven =
-        |node: &Value| object::annotation(node, "maint.dev/proven").is_some_and(|proof| proof.contains(boot_id(node)));
-    let nodes = inner.store.all("", "nodes").filter(|node| !is_proven(node));
+    let is_verified = |node: &Value| {
+        object::annotation(node, "maint.dev/proven").is_some_and(|verification| verification.contains(boot_id(node)))
+    };
+    let nodes = inner.store.all("", "nodes").filter(|node| !is_verified(node));
     let open = inner.store.all("maint.dev", "maintenancereports").filter(|report| {
-        let told = list(report, "/status/outbox").iter().all(|entry| entry.at("/deliveredTo/0").is_some());
-        object::text(report, "/spec/kind") != "window" && !(told && object::text(report, "/status/verdict") == "clear")
+        let notified = list(report, "/status/outbox").iter().all(|entry| entry.at("/deliveredTo/0").is_some());
+        object::text(report, "/spec/kind") != "window"
+            && !(notified && object::text(report, "/status/verdict") == "clear")
     });
     let open = open.map(|report| format!("a report is not at rest: {}", object::text(report, "/status/message")));
     nodes.map(|node| format!("node {} is not proven", object::name(node))).chain(open).collect()

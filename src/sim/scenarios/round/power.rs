@@ -9,20 +9,20 @@ use serde_json::json;
 
 use super::*;
 use crate::apiserver::http::{Cut, Inner};
-use crate::apiserver::proxy::Cell;
+use crate::apiserver::proxy::KubeletPath;
 use crate::cluster::fixture::LONGHORN_NAMESPACE;
 use crate::cluster::{self, LEARNER_ANNOTATION, START_ANNOTATION, World};
 use crate::faults::Fault;
-use crate::scenarios::{Person, REPLICAS, begin};
+use crate::scenarios::{Person, REPLICAS, start_time};
 
 const MINUTE: Duration = Duration::from_secs(60);
 
 /// Plays a script once the service has adopted the cluster; no invariant may break, and the script must end.
-fn night(transport: Transport, script: impl AsyncFnOnce(&Simulation)) -> RoundResult {
-    let shape = Shape { wanted: Vec::new(), strict: false, ..Shape::tight() };
+fn run_script(transport: Transport, script: impl AsyncFnOnce(&Simulation)) -> RoundResult {
+    let shape = Shape { requested: Vec::new(), strict: false, ..Shape::tight() };
     let (plan, mut ended) = (Plan { seed: 1, ..Plan::default() }, false);
-    let round = crate::sample::block_on(live(transport, &shape, &plan, async |sim| {
-        all_is_proven(sim).await;
+    let round = crate::sample::block_on(run_with_script(transport, &shape, &plan, async |sim| {
+        wait_until_verified(sim).await;
         assert_eq!(sim.mail.kinds(), ["post-check"], "the first day is one post-check");
         script(sim).await;
         ended = true;
@@ -32,7 +32,7 @@ fn night(transport: Transport, script: impl AsyncFnOnce(&Simulation)) -> RoundRe
         "{:?}\n{:?}\n{:#?}",
         round.violations,
         round.end.left,
-        round.history.mail
+        round.history.notifications
     );
     round
 }
@@ -43,10 +43,10 @@ fn reports(sim: &Simulation) -> Vec<MaintenanceReport> {
     all.map(|report| serde_json::from_value(Value::clone(report)).expect("a report")).collect()
 }
 
-async fn all_is_proven(sim: &Simulation) {
-    sleep(LOOK).await;
-    while !end::unproven(sim).is_empty() {
-        sleep(LOOK).await;
+async fn wait_until_verified(sim: &Simulation) {
+    sleep(POLL_INTERVAL).await;
+    while !end::unverified(sim).is_empty() {
+        sleep(POLL_INTERVAL).await;
     }
 }
 
@@ -56,52 +56,53 @@ async fn verdict(sim: &Simulation) -> (Verdict, Vec<FindingRecord>) {
         if let Some((verdict, report)) = reports(sim).get(1).and_then(|one| Some((verdict_of(one)?, one.clone()))) {
             return (verdict, report.status.and_then(|status| status.check).expect("a check").findings);
         }
-        sleep(LOOK).await;
+        sleep(POLL_INTERVAL).await;
     }
 }
 
 /// All that the service wrote is its own, and of nodes only the proof.
 fn assert_nothing_was_touched(round: &RoundResult) {
-    let ours = round.history.steps.iter().filter(|step| REPLICAS.contains(&step.client.as_str()));
-    let writes: Vec<_> = ours.filter(|step| !step.changes.is_empty()).collect();
+    let by_maint = round.history.steps.iter().filter(|step| REPLICAS.contains(&step.client.as_str()));
+    let writes: Vec<_> = by_maint.filter(|step| !step.changes.is_empty()).collect();
     let written: BTreeSet<&str> = writes.iter().map(|step| step.resource.as_str()).collect();
     assert_eq!(written, ["configmaps", "events", "leases", "maintenancereports", "nodes"].into());
     for body in writes.iter().filter(|step| step.resource == "nodes").map(|step| step.body.as_ref().expect("a body")) {
-        let (version, proof) =
+        let (version, verification) =
             (&body["metadata"]["resourceVersion"], &body["metadata"]["annotations"]["maint.dev/proven"]);
-        let wanted = json!({"metadata": {"resourceVersion": version, "annotations": {"maint.dev/proven": proof}}});
-        assert_eq!(body.to_string(), wanted.to_string());
+        let expected =
+            json!({"metadata": {"resourceVersion": version, "annotations": {"maint.dev/proven": verification}}});
+        assert_eq!(body.to_string(), expected.to_string());
     }
 }
 
 #[test]
-fn a_planned_power_cycle_is_proven_under_the_halt_and_marked_after_it() {
+fn planned_power_cycle_is_verified_during_halt_and_annotated_after() {
     for transport in [Transport::Typed, Transport::Api] {
-        let round = night(transport, async |sim| {
+        let round = run_script(transport, async |sim| {
             let person = Person::new(sim, "person");
-            person.halts(true).await;
+            person.set_halt(true).await;
             inject::round::power_cycle(sim, 2 * MINUTE).await;
             assert_eq!(verdict(sim).await.0, Verdict::Clear);
             assert!(sim.with(|world, _, _| {
-                world.longhorn().expect("Longhorn").volumes.values().all(cluster::longhorn::Volume::is_whole)
+                world.longhorn().expect("Longhorn").volumes.values().all(cluster::longhorn::Volume::is_fully_replicated)
             }));
             sleep(3 * MINUTE).await;
-            assert_eq!(end::unproven(sim).len(), 3);
-            person.halts(false).await;
-            all_is_proven(sim).await;
+            assert_eq!(end::unverified(sim).len(), 3);
+            person.set_halt(false).await;
+            wait_until_verified(sim).await;
             assert_eq!(reports(sim).len(), 2);
         });
         assert_nothing_was_touched(&round);
         assert!(
-            round.history.mail[1].1.starts_with("post-check (every node booted): all is whole"),
+            round.history.notifications[1].1.starts_with("post-check (every node booted): all is whole"),
             "{:?}",
-            round.history.mail
+            round.history.notifications
         );
     }
 }
 
 fn seed(inner: &mut Inner, object: Value) {
-    inner.store.seed(object, begin()).expect("it is new");
+    inner.store.seed(object, start_time()).expect("it is new");
 }
 
 /// A DaemonSet whose pods do not get Ready in this night.
@@ -122,11 +123,11 @@ fn edit(inner: &mut Inner, key: &ObjectKey, change: fn(&mut Value)) {
 
 /// The line that must come first, and what is left wrong at power-on.
 #[rustfmt::skip]
-const LEFT: &[(&str, fn(&mut World, &mut Inner, jiff::Timestamp))] = &[
+const REMAINING_FAULTS: &[(&str, fn(&mut World, &mut Inner, jiff::Timestamp))] = &[
     ("nodes-ready", |world, inner, now| world.power_off(inner, "n3", now)),
     ("control-plane", |_, inner, _| inner.servers[2].ready = false),
     ("control-plane", |_, inner, _| edit(inner, &ObjectKey::node("n3"), |node| object::annotate(node, LEARNER_ANNOTATION, ""))),
-    ("kubelet-reachability", |_, inner, _| inner.cells.extend([((0, "n2".to_owned()), Cell::CutLiveKept)])),
+    ("kubelet-reachability", |_, inner, _| inner.paths.extend([((0, "n2".to_owned()), KubeletPath::PooledOnly)])),
     ("network-agent", |_, inner, _| stuck(inner, "cilium")),
     ("daemon-sets", |_, inner, _| stuck(inner, "exporter")),
     ("cordons", |_, inner, _| edit(inner, &ObjectKey::node("n3"), |node| node["spec"]["unschedulable"] = json!(true))),
@@ -147,10 +148,10 @@ const LEFT: &[(&str, fn(&mut World, &mut Inner, jiff::Timestamp))] = &[
 ];
 
 #[test]
-fn with_one_fault_of_each_kind_left_it_is_red_and_that_fault_comes_first() {
+fn remaining_fault_fails_the_post_check_and_is_reported_first() {
     let mut firsts = Vec::new();
-    for (id, leave) in LEFT {
-        let round = night(Transport::Typed, async |sim| {
+    for (id, leave) in REMAINING_FAULTS {
+        let round = run_script(Transport::Typed, async |sim| {
             inject::round::power_cycle(sim, MINUTE).await;
             sleep(Duration::from_millis(100)).await;
             sim.with(leave);
@@ -158,22 +159,22 @@ fn with_one_fault_of_each_kind_left_it_is_red_and_that_fault_comes_first() {
             firsts.push((verdict.exit_code(), findings[0].gate.clone()));
             sleep(3 * MINUTE).await;
             assert_eq!(sim.mail.kinds(), ["post-check"; 2], "{id} is told once");
-            Person::new(sim, "person").cordons("n3", false).await;
+            Person::new(sim, "person").set_cordon("n3", false).await;
         });
         assert_nothing_was_touched(&round);
     }
-    assert_eq!(firsts, LEFT.iter().map(|(id, _)| (3, (*id).to_owned())).collect::<Vec<_>>());
+    assert_eq!(firsts, REMAINING_FAULTS.iter().map(|(id, _)| (3, (*id).to_owned())).collect::<Vec<_>>());
     println!("figure power_cycle.faults.simulated {} faults", firsts.len());
 }
 
 /// No gate of a start asks for another node's DaemonSets: only the post-check stands in the way.
 #[test]
-fn no_run_starts_while_it_is_red() {
-    night(Transport::Typed, async |sim| {
+fn failed_post_check_blocks_runs() {
+    run_script(Transport::Typed, async |sim| {
         inject::round::power_cycle(sim, MINUTE).await;
         sim.with(|_, inner, _| stuck(inner, "exporter"));
         assert_eq!(verdict(sim).await.0, Verdict::Blocked);
-        Person::new(sim, "person").asks("reboot", "pod", false).await;
+        Person::new(sim, "person").request("reboot", "pod", false).await;
         sleep(MINUTE).await;
         let waits = sim.record().and_then(|record| record.status).expect("a status").message;
         assert!(waits.starts_with("waits: control (PostCheckRed)"), "{waits}");
@@ -185,52 +186,52 @@ fn no_run_starts_while_it_is_red() {
 }
 
 #[test]
-fn a_restart_of_k3s_between_two_looks_is_seen() {
+fn detects_k3s_restart_between_polls() {
     for (transport, wait) in [(Transport::Typed, 20), (Transport::Typed, 40), (Transport::Api, 20)] {
-        let round = night(transport, async |sim| {
+        let round = run_script(transport, async |sim| {
             sleep(Duration::from_secs(wait)).await;
             sim.with(|world, inner, now| world.restart_k3s(inner, "n3", Duration::from_secs(8), now));
             verdict(sim).await;
-            all_is_proven(sim).await;
+            wait_until_verified(sim).await;
         });
         assert!(
-            round.history.mail[1].1.starts_with("post-check (API server n3 came back)"),
+            round.history.notifications[1].1.starts_with("post-check (API server n3 came back)"),
             "{:?}",
-            round.history.mail
+            round.history.notifications
         );
     }
 }
 
 #[test]
-fn a_pair_that_breaks_by_day_is_one_message_whoever_leads() {
-    let round = night(Transport::Api, async |sim| {
-        sim.with(|_, inner, _| inner.cells.insert((0, "n2".to_owned()), Cell::CutLiveKept));
+fn broken_path_is_notified_once_across_leaders() {
+    let round = run_script(Transport::Api, async |sim| {
+        sim.with(|_, inner, _| inner.paths.insert((0, "n2".to_owned()), KubeletPath::PooledOnly));
         assert_eq!(verdict(sim).await.0, Verdict::Blocked);
         sleep(2 * MINUTE).await;
         let state = sim.object(&ObjectKey::new("", "configmaps", "maint", "maint-state")).expect("a state");
         assert!(object::text(&state, "/data/since").contains("KubeletUnreachable"), "{state}");
         inject::kill_replicas(sim);
         sleep(3 * MINUTE).await;
-        sim.with(|_, inner, _| inner.cells.clear());
-        all_is_proven(sim).await;
+        sim.with(|_, inner, _| inner.paths.clear());
+        wait_until_verified(sim).await;
         assert_eq!(sim.mail.kinds(), ["post-check", "matrix", "matrix"]);
     });
     assert_nothing_was_touched(&round);
 }
 
 #[test]
-fn a_leader_that_dies_at_any_write_is_continued() {
+fn post_check_survives_leader_crash_at_any_write() {
     let mut met = BTreeSet::new();
     for k in (1..=40).step_by(crate::sample::or_full(10, 1)) {
         let mut power_on = 0;
-        let round = night(Transport::Typed, async |sim| {
+        let round = run_script(Transport::Typed, async |sim| {
             inject::round::power_cycle(sim, MINUTE).await;
             power_on = sim.cluster.lock().trace.steps().len();
             for name in REPLICAS {
                 let faults = &mut sim.cluster.lock().faults;
                 faults.on_write(name, faults.writes(name) + k, Fault::StopUnanswered);
             }
-            all_is_proven(sim).await;
+            wait_until_verified(sim).await;
             sleep(2 * MINUTE).await;
             assert_eq!((reports(sim).len(), sim.mail.kinds().len()), (2, 2), "write {k}");
         });
@@ -250,11 +251,11 @@ fn a_leader_that_dies_at_any_write_is_continued() {
 }
 
 #[test]
-fn an_api_outage_during_a_run_is_notified_while_it_lasts_and_is_in_the_result() {
-    let round = night(Transport::Typed, async |sim| {
-        Person::new(sim, "person").asks("reboot", "pod", false).await;
+fn api_outage_is_notified_and_included_in_the_result() {
+    let round = run_script(Transport::Typed, async |sim| {
+        Person::new(sim, "person").request("reboot", "pod", false).await;
         while sim.phase() != "Verifying" {
-            sleep(LOOK).await;
+            sleep(POLL_INTERVAL).await;
         }
         (0..3).for_each(|server| sim.cluster.cut(server, Cut::Refuse));
         sleep(MINUTE).await;
@@ -265,6 +266,6 @@ fn an_api_outage_during_a_run_is_notified_while_it_lasts_and_is_in_the_result() 
         let status = sim.record().and_then(|record| record.status).expect("a status");
         assert_eq!(status.incidents.iter().map(|incident| incident.kind.as_str()).collect::<Vec<_>>(), ["APIOutage"]);
     });
-    let (_, result) = round.history.mail.iter().find(|(id, _)| id.ends_with("/finished")).expect("a result");
+    let (_, result) = round.history.notifications.iter().find(|(id, _)| id.ends_with("/finished")).expect("a result");
     assert!(result.contains("warning: the Kubernetes API was unreachable for"), "{result}");
 }

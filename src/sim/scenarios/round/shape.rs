@@ -23,7 +23,7 @@ const DATABASE: &str = "db";
 
 /// How the nodes are asked for.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub enum Wish {
+pub enum RequestMethod {
     /// By their annotation, all at once and unattended.
     Annotation,
     /// By a person, one reboot after the other.
@@ -38,9 +38,9 @@ pub struct Shape {
     /// Three to five nodes.
     pub nodes: &'static [&'static str],
     /// Those that are to be maintained.
-    pub wanted: Vec<&'static str>,
+    pub requested: Vec<&'static str>,
     /// How.
-    pub wish: Wish,
+    pub method: RequestMethod,
     /// Copies of each volume; each has one pod.
     pub volumes: Vec<usize>,
     /// Longhorn's settings.
@@ -64,8 +64,8 @@ impl Shape {
     pub fn tight() -> Self {
         Self {
             nodes: &NODES[..SERVERS],
-            wanted: NODES[..SERVERS].to_vec(),
-            wish: Wish::Annotation,
+            requested: NODES[..SERVERS].to_vec(),
+            method: RequestMethod::Annotation,
             volumes: vec![3; 3],
             longhorn: longhorn::Settings::default(),
             instances: 3,
@@ -77,16 +77,22 @@ impl Shape {
     }
 
     /// One by chance, in which every wish can come true.
-    pub fn drawn(random: &mut Random) -> Self {
+    pub fn random(random: &mut Random) -> Self {
         let nodes = &NODES[..random.one_of([3, 3, 3, 4, 5])];
         let (first, count) = (random.one_of([0, 1, 2, 3, 4]), random.one_of([1, 1, 2, 2, 3]));
         let volumes: Vec<usize> = (0..random.one_of([1, 2, 3])).map(|_| random.one_of([2, 3])).collect();
-        let has_room = volumes.iter().all(|copies| *copies < nodes.len());
+        let has_room = volumes.iter().all(|replicas| *replicas < nodes.len());
         let moving = if has_room { DrainPolicy::BlockForEviction } else { DrainPolicy::BlockIfLast };
         Self {
             nodes,
-            wanted: nodes.iter().cycle().skip(first).take(count).copied().collect(),
-            wish: random.one_of([Wish::Annotation, Wish::Annotation, Wish::Reboot, Wish::Reboot, Wish::Restart]),
+            requested: nodes.iter().cycle().skip(first).take(count).copied().collect(),
+            method: random.one_of([
+                RequestMethod::Annotation,
+                RequestMethod::Annotation,
+                RequestMethod::Reboot,
+                RequestMethod::Reboot,
+                RequestMethod::Restart,
+            ]),
             volumes,
             longhorn: longhorn::Settings {
                 policy: random.one_of([
@@ -108,7 +114,7 @@ impl Shape {
 
     /// The settings of the service: a window that outlasts the night.
     pub(super) fn settings(&self) -> Settings {
-        let mut settings = defaults::settings(&scenario::WELL);
+        let mut settings = defaults::settings(&scenario::SUCCESS);
         scenario::window(&mut settings, "01:00", "08:00");
         settings.monitor =
             MonitorSettings { post_check_timeout_seconds: 180, sweep_seconds: 120, ..MonitorSettings::default() };
@@ -148,13 +154,14 @@ impl Shape {
 
     /// Creates the controllers, including Longhorn.
     pub(super) fn world(&self, inner: &Inner, seed: u64, now: Timestamp) -> World {
-        let volumes = self.volumes.iter().enumerate().map(|(index, copies)| {
-            let nodes: Vec<&str> = self.nodes.iter().cycle().skip(index).take(*copies).copied().collect();
+        let volumes = self.volumes.iter().enumerate().map(|(index, replicas)| {
+            let nodes: Vec<&str> = self.nodes.iter().cycle().skip(index).take(*replicas).copied().collect();
             (format!("data{index}"), Volume::on(&nodes, now))
         });
         let longhorn = Longhorn::new(self.longhorn, volumes.collect());
-        let pace = cluster::Settings { reboot: self.reboot, resets_coredns: self.resets_coredns, ..defaults::pace() };
-        let mut world = World::new(!seed.rotate_left(17), pace, &inner.store, now);
+        let timing =
+            cluster::Settings { reboot: self.reboot, resets_coredns: self.resets_coredns, ..defaults::timing() };
+        let mut world = World::new(!seed.rotate_left(17), timing, &inner.store, now);
         world.install(longhorn, now);
         world
     }

@@ -11,28 +11,28 @@ fn modes(k: u64) -> impl Iterator<Item = Fault> {
 }
 
 /// A sample uses the faster transport.
-fn night(scenario: &Scenario, plan: &Plan) -> SimulationResult {
-    night_in(sample::or_full(Transport::Typed, Transport::Api), scenario, plan)
+fn run_scenario(scenario: &Scenario, plan: &Plan) -> SimulationResult {
+    run_scenario_with(sample::or_full(Transport::Typed, Transport::Api), scenario, plan)
 }
 
 /// Crashes the leader of a scenario at every write; answers how many points there were.
 fn sweep(name: &str) -> u64 {
     let scenario = Scenario::named(name).expect("a scenario");
-    let whole = night(scenario, &Plan { seed: 1, ..Plan::default() });
-    let writes = whole.writes[REPLICAS[0]];
-    assert!(writes > 20 && whole.violations.is_empty(), "{name}: {writes}");
+    let baseline = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
+    let writes = baseline.writes[REPLICAS[0]];
+    assert!(writes > 20 && baseline.violations.is_empty(), "{name}: {writes}");
     let mut points = 0;
     // The other scenarios share most of their writes with `drain`.
     let stride = if name == "drain" { 1 } else { sample::or_full(3, 1) };
-    for k in fault_points(&whole, REPLICAS[0]).into_iter().step_by(stride) {
+    for k in fault_points(&baseline, REPLICAS[0]).into_iter().step_by(stride) {
         for mode in modes(k) {
             let plan = Plan { seed: 1, script: vec![(REPLICAS[0], k, mode)], ..Plan::default() };
-            let night = night(scenario, &plan);
+            let result = run_scenario(scenario, &plan);
             let row =
-                || format!("{name}, {mode:?} at write {k} ({})\n{}", point(&night, REPLICAS[0], k), story(&night));
-            assert_eq!(night.hits.values().sum::<u64>(), 1 + u64::from(mode == Fault::StopAnswered), "{}", row());
-            assert_eq!(night.end, whole.end, "{}", row());
-            assert_eq!(night.violations, Vec::new(), "{}", row());
+                || format!("{name}, {mode:?} at write {k} ({})\n{}", point(&result, REPLICAS[0], k), details(&result));
+            assert_eq!(result.hits.values().sum::<u64>(), 1 + u64::from(mode == Fault::StopAnswered), "{}", row());
+            assert_eq!(result.end, baseline.end, "{}", row());
+            assert_eq!(result.violations, Vec::new(), "{}", row());
             points += 1;
         }
     }
@@ -40,13 +40,13 @@ fn sweep(name: &str) -> u64 {
 }
 
 /// The k-th write of a replica.
-fn point(night: &SimulationResult, client: &str, k: u64) -> String {
+fn point(result: &SimulationResult, client: &str, k: u64) -> String {
     let at = usize::try_from(k - 1).unwrap_or(usize::MAX);
-    writes_of(night, client).nth(at).map_or_else(String::new, crate::trace::Step::line)
+    writes_of(result, client).nth(at).map_or_else(String::new, crate::trace::Step::line)
 }
 
 #[test]
-fn a_crash_at_any_write_changes_nothing_about_the_end() {
+fn crash_at_any_write_does_not_change_the_result() {
     let points: u64 = std::thread::scope(|scope| {
         let sweeps = ["held", "back-out", "drain", "cordon-only", "cancelled"];
         let running = sweeps.map(|name| scope.spawn(move || sweep(name)));
@@ -56,35 +56,39 @@ fn a_crash_at_any_write_changes_nothing_about_the_end() {
 }
 
 /// The replica on the target takes an expired Lease before commit: then it puts back, and nothing is left of the run.
-fn was_put_back(night: &SimulationResult) -> bool {
-    let end = &night.end;
+fn was_rolled_back(result: &SimulationResult) -> bool {
+    let end = &result.end;
     let left = end.unschedulable || end.finalizer || end.action_pods > 0 || end.boots > 0;
     (end.phase.as_str(), end.outcome.as_str()) == ("Failed", "LeaderOnTarget") && !left
 }
 
 #[test]
-fn a_crash_at_any_write_of_a_hand_over_ends_well() {
+fn crash_during_hand_over_succeeds_or_rolls_back() {
     let scenario = Scenario::named("leader-on-target").expect("a scenario");
-    let whole = night(scenario, &Plan { seed: 1, ..Plan::default() });
+    let baseline = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
     for name in REPLICAS {
-        assert!(writes_of(&whole, name).any(|step| step.resource == "maintenances"), "both lead: {:?}", whole.writes);
+        assert!(
+            writes_of(&baseline, name).any(|step| step.resource == "maintenances"),
+            "both lead: {:?}",
+            baseline.writes
+        );
     }
-    let (mut points, mut put_back) = (0, 0);
+    let (mut points, mut rolled_back) = (0, 0);
     for client in REPLICAS {
-        for k in fault_points(&whole, client).into_iter().step_by(sample::or_full(2, 1)) {
+        for k in fault_points(&baseline, client).into_iter().step_by(sample::or_full(2, 1)) {
             for mode in modes(k) {
                 let plan = Plan { seed: 1, script: vec![(client, k, mode)], ..Plan::default() };
-                let night = night(scenario, &plan);
+                let result = run_scenario(scenario, &plan);
                 let row =
-                    || format!("{client}, {mode:?} at write {k} ({})\n{}", point(&night, client, k), story(&night));
-                assert_eq!(night.violations, Vec::new(), "{}", row());
-                let gone_on = night.end.phase == "Succeeded" && night.end.boots == 1 && !night.end.unschedulable;
-                assert!(gone_on || was_put_back(&night), "{}", row());
+                    || format!("{client}, {mode:?} at write {k} ({})\n{}", point(&result, client, k), details(&result));
+                assert_eq!(result.violations, Vec::new(), "{}", row());
+                let succeeded = result.end.phase == "Succeeded" && result.end.boots == 1 && !result.end.unschedulable;
+                assert!(succeeded || was_rolled_back(&result), "{}", row());
                 points += 1;
-                put_back += u64::from(!gone_on);
+                rolled_back += u64::from(!succeeded);
             }
         }
     }
     println!("figure sim.hand_over_crash_points {points} points");
-    println!("figure sim.hand_over_put_back {put_back} points");
+    println!("figure sim.hand_over_put_back {rolled_back} points");
 }

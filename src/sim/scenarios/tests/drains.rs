@@ -2,28 +2,28 @@
 
 use super::scenarios::check;
 use super::*;
-use crate::batch::{hot, wrongs};
+use crate::batch::{end_state_failures, eviction_hot_loops};
 use crate::faults::FaultKind;
 use crate::scenarios::inject::workloads::WorkloadFault;
 
 /// Nights by chance unless more are asked for: `MAINT_SIM_DRAIN_NIGHTS=2000 cargo test --release -p maint-sim
 /// chance_over_drains -- --nocapture`.
-const NIGHTS: u64 = 80;
+const SIMULATIONS: u64 = 80;
 
 #[test]
-fn every_hard_drain_ends_as_it_must() {
+fn difficult_drains_end_as_expected() {
     for scenario in DRAINS {
-        let night = check(scenario);
-        assert_eq!(hot(&night), Vec::<String>::new(), "{}", scenario.name);
+        let result = check(scenario);
+        assert_eq!(eviction_hot_loops(&result), Vec::<String>::new(), "{}", scenario.name);
     }
 }
 
 /// A lost answer holds a lane up only until the watch shows what came of it, and not for as long as a request may take.
 #[test]
-fn a_lost_answer_costs_seconds() {
-    let night = check(Scenario::named("lost-answers").expect("a scenario"));
+fn lost_response_costs_only_seconds() {
+    let result = check(Scenario::named("lost-answers").expect("a scenario"));
     let quick = check(Scenario::named("drain").expect("a scenario"));
-    assert!(night.seconds < quick.seconds + 25, "{} {}", night.seconds, quick.seconds);
+    assert!(result.seconds < quick.seconds + 25, "{} {}", result.seconds, quick.seconds);
 }
 
 /// A scenario whose drain only waits, for ten minutes.
@@ -35,36 +35,36 @@ const WAITS: fn() -> Scenario = || Scenario {
 
 /// While nothing changes a drain looks at a pace and writes nothing: no request follows the last one at once.
 #[test]
-fn a_drain_that_waits_costs_few_requests_and_no_writes() {
+fn waiting_drain_makes_few_requests_and_no_writes() {
     const MINUTES: i64 = 8;
-    let night = night(&WAITS(), &Plan { seed: 1, ..Plan::default() });
-    let turned = |phase: &str| {
-        let status = night.record().and_then(|record| record.status.clone()).expect("a status");
+    let result = run_scenario(&WAITS(), &Plan { seed: 1, ..Plan::default() });
+    let entered_at = |phase: &str| {
+        let status = result.record().and_then(|record| record.status.clone()).expect("a status");
         let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase).expect("the phase");
         entry.at.instant().expect("a time")
     };
     // The pods that may go are gone by the second minute.
-    let (from, to) = (turned("Draining") + jiff::SignedDuration::from_mins(1), turned("BackingOut"));
+    let (from, to) = (entered_at("Draining") + jiff::SignedDuration::from_mins(1), entered_at("BackingOut"));
     let to = to.min(from + jiff::SignedDuration::from_mins(MINUTES));
-    assert_eq!(to.duration_since(from).as_secs(), MINUTES * 60, "{}", story(&night));
+    assert_eq!(to.duration_since(from).as_secs(), MINUTES * 60, "{}", details(&result));
     let of_service =
         |step: &&crate::trace::Step| step.at >= from && step.at < to && REPLICAS.contains(&step.client.as_str());
-    let steps: Vec<&crate::trace::Step> = night.history.steps.iter().filter(of_service).collect();
+    let steps: Vec<&crate::trace::Step> = result.history.steps.iter().filter(of_service).collect();
     let leases = |step: &&&crate::trace::Step| step.resource == "leases" && step.name == "maint";
     let requests = steps.iter().filter(|step| !leases(step)).count();
     let evictions = steps.iter().filter(|step| step.subresource == "eviction").count();
     let writes = steps.iter().filter(|step| !leases(step) && step.body.is_some()).count();
-    let a_minute = requests / usize::try_from(MINUTES).expect("few");
-    println!("figure drain.waiting.requests_per_minute {a_minute} 1/min");
+    let per_minute = requests / usize::try_from(MINUTES).expect("few");
+    println!("figure drain.waiting.requests_per_minute {per_minute} 1/min");
     println!("figure drain.waiting.writes {writes} writes");
     assert_eq!(evictions, 0, "what must be refused is not sent");
     assert!(writes <= 2, "{writes} writes: {:#?}", steps.iter().filter(|step| step.body.is_some()).collect::<Vec<_>>());
-    assert!(a_minute <= 400, "{a_minute} requests a minute");
+    assert!(per_minute <= 400, "{per_minute} requests a minute");
 }
 
 /// One node's drain fails and is put back; then a person asks for another node, and that one is drained and proven.
 #[test]
-fn after_a_drain_that_failed_another_node_can_be_drained() {
+fn another_node_can_be_drained_after_a_failed_drain() {
     const LATER: &str = "n2-later";
     let key = || ObjectKey::new("maint.dev", "maintenances", "", LATER);
     let scenario = Scenario {
@@ -72,14 +72,14 @@ fn after_a_drain_that_failed_another_node_can_be_drained() {
         script: |sim| {
             Box::pin(async move {
                 let person = Person::new(sim, "person");
-                person.asks("reboot", "pod", false).await;
+                person.request("reboot", "pod", false).await;
                 while !sim.is_at_rest() {
                     sleep(Duration::from_millis(250)).await;
                 }
-                person.asks_for(LATER, "n2").await;
+                person.request_reboot(LATER, "n2").await;
                 let ended = |sim: &Simulation| {
                     let record = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", LATER));
-                    record.is_some_and(|record| record.at("/metadata/finalizers/0").is_none() && over(&record))
+                    record.is_some_and(|record| record.at("/metadata/finalizers/0").is_none() && is_finished(&record))
                 };
                 while !ended(sim) {
                     sleep(Duration::from_millis(250)).await;
@@ -88,25 +88,25 @@ fn after_a_drain_that_failed_another_node_can_be_drained() {
         },
         ..*Scenario::named("back-out").expect("a scenario")
     };
-    let night = night(&scenario, &Plan { seed: 1, ..Plan::default() });
+    let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
     assert_eq!(
-        (night.end.phase.as_str(), night.end.outcome.as_str()),
+        (result.end.phase.as_str(), result.end.outcome.as_str()),
         ("Failed", "DrainDeadline"),
         "{}",
-        story(&night)
+        details(&result)
     );
-    assert!(!night.end.unschedulable, "put back");
-    let changes = night.history.steps.iter().flat_map(|step| &step.changes);
+    assert!(!result.end.unschedulable, "put back");
+    let changes = result.history.steps.iter().flat_map(|step| &step.changes);
     let mut later = changes.filter(|change| change.key == key()).filter_map(|change| change.after.clone());
     let later = later.next_back().expect("the second record");
     let (phase, outcome) = (object::text(&later, "/status/phase"), object::text(&later, "/status/outcome"));
     assert_eq!((phase, outcome), ("Succeeded", "Proven"), "{later:#}");
-    assert_eq!(night.violations, Vec::new());
+    assert_eq!(result.violations, Vec::new());
 }
 
 /// Where two nodes may be away, two workers are drained at the same time, under budgets that both have pods of.
 #[test]
-fn two_workers_are_drained_at_once_where_two_may_be_away() {
+fn drains_two_workers_concurrently() {
     const OTHER: &str = "w2-too";
     let scenario = Scenario {
         name: "two-at-once",
@@ -125,11 +125,11 @@ fn two_workers_are_drained_at_once_where_two_may_be_away() {
         script: |sim| {
             Box::pin(async move {
                 let person = Person::new(sim, "person");
-                person.asks_for(RECORD, "w1").await;
-                person.asks_for(OTHER, "w2").await;
+                person.request_reboot(RECORD, "w1").await;
+                person.request_reboot(OTHER, "w2").await;
                 let ended = |sim: &Simulation| {
                     let other = sim.object(&ObjectKey::new("maint.dev", "maintenances", "", OTHER));
-                    other.is_some_and(|record| record.at("/metadata/finalizers/0").is_none() && over(&record))
+                    other.is_some_and(|record| record.at("/metadata/finalizers/0").is_none() && is_finished(&record))
                 };
                 while !ended(sim) {
                     sleep(Duration::from_millis(250)).await;
@@ -139,22 +139,22 @@ fn two_workers_are_drained_at_once_where_two_may_be_away() {
         ..*Scenario::named("drain").expect("a scenario")
     };
     for seed in 1..=5 {
-        let night = night(&scenario, &Plan { seed, ..Plan::default() });
-        let (one, other) = (drained(&night, RECORD), drained(&night, OTHER));
-        assert!(one.0 < other.1 && other.0 < one.1, "seed {seed}: {one:?} {other:?}\n{}", story(&night));
-        assert_eq!((night.violations.clone(), hot(&night)), (Vec::new(), Vec::new()), "seed {seed}");
-        assert!(night.end.evicted.len() >= 4, "seed {seed}: {:?}", night.end.evicted);
+        let result = run_scenario(&scenario, &Plan { seed, ..Plan::default() });
+        let (one, other) = (drain_interval(&result, RECORD), drain_interval(&result, OTHER));
+        assert!(one.0 < other.1 && other.0 < one.1, "seed {seed}: {one:?} {other:?}\n{}", details(&result));
+        assert_eq!((result.violations.clone(), eviction_hot_loops(&result)), (Vec::new(), Vec::new()), "seed {seed}");
+        assert!(result.end.evicted.len() >= 4, "seed {seed}: {:?}", result.end.evicted);
     }
 }
 
-fn over(record: &serde_json::Value) -> bool {
+fn is_finished(record: &serde_json::Value) -> bool {
     matches!(object::text(record, "/status/phase"), "Succeeded" | "Failed" | "Cancelled")
 }
 
 /// From when to when a node was drained by a run that proved it in the end.
-fn drained(night: &SimulationResult, record: &str) -> (Timestamp, Timestamp) {
+fn drain_interval(result: &SimulationResult, record: &str) -> (Timestamp, Timestamp) {
     let key = ObjectKey::new("maint.dev", "maintenances", "", record);
-    let changes = night.history.steps.iter().flat_map(|step| &step.changes);
+    let changes = result.history.steps.iter().flat_map(|step| &step.changes);
     let last = changes.filter(|change| change.key == key).filter_map(|change| change.after.clone()).next_back();
     let last: maint_core::api::record::Maintenance =
         serde_json::from_value(serde_json::Value::clone(&last.expect("a record"))).expect("it is one");
@@ -190,34 +190,34 @@ fn by_seed(seed: u64) -> (&'static Scenario, Plan) {
         (FaultKind::Delay, often(2)),
     ]);
     let (chaos, havoc) = (Duration::from_secs(60 + random.below(240)), random.below(3) == 0);
-    (scenario, Plan { seed, chances, evictions, workload_faults, chaos, havoc, ..Plan::default() })
+    (scenario, Plan { seed, chances, evictions, workload_faults, chaos, outages: havoc, ..Plan::default() })
 }
 
 #[test]
-fn chance_over_drains_breaks_nothing() {
-    let (first, nights) =
-        (asked_for("MAINT_SIM_DRAIN_FIRST", 0), asked_for("MAINT_SIM_DRAIN_NIGHTS", sample::or_full(8, NIGHTS)));
+fn random_drains_violate_nothing() {
+    let (first, simulations) =
+        (env_number("MAINT_SIM_DRAIN_FIRST", 0), env_number("MAINT_SIM_DRAIN_NIGHTS", sample::or_full(8, SIMULATIONS)));
     let (mut bad, mut evicted) = (Vec::new(), 0);
     let mut ends: BTreeMap<String, u64> = BTreeMap::new();
     let mut hits: BTreeMap<&str, u64> = BTreeMap::new();
-    for seed in first..first + nights {
+    for seed in first..first + simulations {
         let (scenario, plan) = by_seed(seed);
-        let night = night_in(Transport::Typed, scenario, &plan);
-        let (wrongs, hot) = (wrongs(&night), hot(&night));
-        if !wrongs.is_empty() || !hot.is_empty() {
-            let what = format!("seed {seed}, {}, {:?}: {wrongs:?} {hot:?}", scenario.name, plan.workload_faults);
-            bad.push(format!("{what}\n{:#?}\n{}", night.violations, story(&night)));
+        let result = run_scenario_with(Transport::Typed, scenario, &plan);
+        let (failures, hot) = (end_state_failures(&result), eviction_hot_loops(&result));
+        if !failures.is_empty() || !hot.is_empty() {
+            let what = format!("seed {seed}, {}, {:?}: {failures:?} {hot:?}", scenario.name, plan.workload_faults);
+            bad.push(format!("{what}\n{:#?}\n{}", result.violations, details(&result)));
         }
-        evicted += night.end.evicted.len();
-        *ends.entry(format!("{} {}", night.end.phase, night.end.outcome)).or_default() += 1;
-        for (kind, count) in &night.hits {
+        evicted += result.end.evicted.len();
+        *ends.entry(format!("{} {}", result.end.phase, result.end.outcome)).or_default() += 1;
+        for (kind, count) in &result.hits {
             *hits.entry(kind).or_default() += count;
         }
     }
     println!("{ends:#?}\n{hits:#?}\n{evicted} pods evicted");
     assert!(bad.is_empty(), "{} bad nights\n{}", bad.len(), bad.join("\n\n"));
-    println!("figure drain.nights {nights} nights");
-    if nights >= NIGHTS {
+    println!("figure drain.nights {simulations} nights");
+    if simulations >= SIMULATIONS {
         // Else nothing was tried.
         assert!(evicted > 0 && ends.contains_key("Succeeded Proven"), "{ends:?}");
         for kind in
@@ -231,10 +231,11 @@ fn chance_over_drains_breaks_nothing() {
 /// Prints the night of a seed for people: `MAINT_SIM_DRAIN_SEED=17 cargo test -p maint-sim the_drain_of_a_seed --
 /// --nocapture`.
 #[test]
-fn the_drain_of_a_seed_can_be_read_and_is_the_same_again() {
-    let (scenario, plan) = by_seed(asked_for("MAINT_SIM_DRAIN_SEED", 1));
-    let (night, again) = (night_in(Transport::Typed, scenario, &plan), night_in(Transport::Typed, scenario, &plan));
-    assert_eq!(night.hash, again.hash);
-    println!("{} {:?}\n{}\n{}", scenario.name, plan, night.log().join("\n"), story(&night));
-    println!("{:?} {:?}", wrongs(&night), hot(&night));
+fn drain_seed_is_deterministic() {
+    let (scenario, plan) = by_seed(env_number("MAINT_SIM_DRAIN_SEED", 1));
+    let (result, again) =
+        (run_scenario_with(Transport::Typed, scenario, &plan), run_scenario_with(Transport::Typed, scenario, &plan));
+    assert_eq!(result.hash, again.hash);
+    println!("{} {:?}\n{}\n{}", scenario.name, plan, result.log().join("\n"), details(&result));
+    println!("{:?} {:?}", end_state_failures(&result), eviction_hot_loops(&result));
 }

@@ -10,8 +10,8 @@ fn wrote(step: &Step, client: &str) -> bool {
 }
 
 /// The old leader's writes that arrive although the new one has written already.
-fn late(night: &SimulationResult) -> Vec<&Step> {
-    let steps = &night.history.steps;
+fn late(result: &SimulationResult) -> Vec<&Step> {
+    let steps = &result.history.steps;
     let Some(first) = steps.iter().position(|step| wrote(step, REPLICAS[1])) else { return Vec::new() };
     steps.iter().skip(first).filter(|step| wrote(step, REPLICAS[0])).collect()
 }
@@ -21,26 +21,26 @@ fn is_eviction(step: &Step) -> bool {
 }
 
 #[test]
-fn an_old_leader_that_goes_on_changes_nothing() {
+fn resumed_old_leader_changes_nothing() {
     let (mut points, mut arrived) = (0, 0);
     for name in ["drain", "back-out"] {
         let scenario = Scenario::named(name).expect("a scenario");
-        let whole = night(scenario, &Plan { seed: 1, ..Plan::default() });
-        for k in fault_points(&whole, REPLICAS[0]).into_iter().step_by(sample::or_full(5, 1)) {
+        let baseline = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
+        for k in fault_points(&baseline, REPLICAS[0]).into_iter().step_by(sample::or_full(5, 1)) {
             let plan = Plan { seed: 1, script: vec![(REPLICAS[0], k, Fault::Freeze)], ..Plan::default() };
-            let night = night(scenario, &plan);
-            let late = late(&night);
+            let result = run_scenario(scenario, &plan);
+            let late = late(&result);
             let lines: Vec<String> = late.iter().map(|step| step.line()).collect();
-            let row = || format!("{name}, frozen at write {k}: late {lines:#?}\n{}", story(&night));
+            let row = || format!("{name}, frozen at write {k}: late {lines:#?}\n{}", details(&result));
             // Evictions of one batch are on the wire together; of anything else there is one.
             assert!(late.len() <= 1 || late.iter().all(|step| is_eviction(step)), "{}", row());
             for step in &late {
                 assert!(step.code >= 400 || is_eviction(step), "{}", row());
             }
             // An eviction that arrives late hits a pod that was to go anyway, and nothing else is done.
-            let other = night.violations.iter().filter(|found| !late.iter().any(|step| step.number == found.step));
+            let other = result.violations.iter().filter(|found| !late.iter().any(|step| step.number == found.step));
             assert_eq!(other.collect::<Vec<_>>(), Vec::<&Violation>::new(), "{}", row());
-            assert_eq!(night.end, whole.end, "{}", row());
+            assert_eq!(result.end, baseline.end, "{}", row());
             points += 1;
             arrived += late.len();
         }

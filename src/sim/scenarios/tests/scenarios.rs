@@ -3,9 +3,9 @@
 use super::*;
 
 /// The phases that the record went through.
-fn phases(night: &SimulationResult) -> Vec<String> {
+fn phases(result: &SimulationResult) -> Vec<String> {
     let mut found: Vec<String> = Vec::new();
-    for change in night.history.steps.iter().flat_map(|step| &step.changes) {
+    for change in result.history.steps.iter().flat_map(|step| &step.changes) {
         if change.key.resource.resource != "maintenances" {
             continue;
         }
@@ -20,23 +20,23 @@ fn phases(night: &SimulationResult) -> Vec<String> {
 
 /// Plays a scenario and checks its end.
 pub(super) fn check(scenario: &Scenario) -> SimulationResult {
-    let night = night(scenario, &Plan { seed: 1, ..Plan::default() });
-    let (name, end) = (scenario.name, &night.end);
-    println!("{name}: {} virtual seconds, writes {:?}", night.seconds, night.writes);
-    assert_eq!((end.phase.as_str(), end.outcome.as_str()), scenario.ends, "{name}: {}", story(&night));
-    assert_eq!(phases(&night), scenario.phases, "{name}: {}", story(&night));
+    let result = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
+    let (name, end) = (scenario.name, &result.end);
+    println!("{name}: {} virtual seconds, writes {:?}", result.seconds, result.writes);
+    assert_eq!((end.phase.as_str(), end.outcome.as_str()), scenario.ends, "{name}: {}", details(&result));
+    assert_eq!(phases(&result), scenario.phases, "{name}: {}", details(&result));
     assert_eq!(end.boots, scenario.boots, "{name}");
     assert_eq!(!end.evicted.is_empty(), scenario.evicts, "{name}");
     assert_eq!(end.unschedulable, scenario.cordoned, "{name}");
-    assert_eq!(end.proven, end.phase == "Succeeded", "{name}");
+    assert_eq!(end.verified, end.phase == "Succeeded", "{name}");
     assert!(!end.annotations.contains("maint.dev/owner"), "{name}: {end:#?}");
     assert!(end.others_untouched && end.action_pods == 0 && !end.finalizer, "{name}: {end:#?}");
-    assert_eq!(night.violations, Vec::new(), "{name}");
-    night
+    assert_eq!(result.violations, Vec::new(), "{name}");
+    result
 }
 
 #[test]
-fn every_scenario_ends_as_it_must() {
+fn scenarios_end_as_expected() {
     for scenario in SCENARIOS {
         check(scenario);
     }
@@ -44,99 +44,103 @@ fn every_scenario_ends_as_it_must() {
 
 /// The request comes before the first election, so the replica on the target already abstains when it takes the Lease.
 #[test]
-fn a_first_leader_on_the_target_hands_over_at_once() {
+fn first_leader_on_the_target_hands_over_immediately() {
     let scenario = Scenario::named("leader-on-target").expect("a scenario");
-    let night = night_in(Transport::Typed, scenario, &Plan { seed: 1, ..Plan::default() });
-    assert!(night.seconds < 600, "{} s\n{}", night.seconds, story(&night));
+    let result = run_scenario_with(Transport::Typed, scenario, &Plan { seed: 1, ..Plan::default() });
+    assert!(result.seconds < 600, "{} s\n{}", result.seconds, details(&result));
 }
 
 #[test]
-fn unattended_nights_keep_to_their_window() {
-    let turns = |night: &SimulationResult, phase: &str| {
-        let status = night.record().and_then(|record| record.status.clone()).expect("a status");
+fn unattended_runs_respect_their_window() {
+    let entered_at = |result: &SimulationResult, phase: &str| {
+        let status = result.record().and_then(|record| record.status.clone()).expect("a status");
         let entry = status.timeline.iter().find(|entry| entry.phase.as_str() == phase);
-        entry.unwrap_or_else(|| panic!("never {phase}: {}", story(night))).at.to_string()
+        entry.unwrap_or_else(|| panic!("never {phase}: {}", details(result))).at.to_string()
     };
     // It wakes at the very second, without having looked every few seconds before.
     let opens = check(Scenario::named("window-opens").expect("a scenario"));
-    assert_eq!(turns(&opens, "Cordoning"), "2026-11-30T02:03:00Z", "{}", story(&opens));
+    assert_eq!(entered_at(&opens, "Cordoning"), "2026-11-30T02:03:00Z", "{}", details(&opens));
     let window = opens.record().and_then(|record| record.status.as_ref()?.window.clone()).expect("a window");
     assert_eq!((window.opening.as_str(), window.ends_at.as_str()), ("night-2026-11-30", "2026-11-30T06:00:00Z"));
     let closes = check(Scenario::named("window-closes").expect("a scenario"));
-    let backed_out = turns(&closes, "BackingOut");
+    let backed_out = entered_at(&closes, "BackingOut");
     assert!(
         ("2026-11-30T02:02:00Z".."2026-11-30T02:02:05Z").contains(&backed_out.as_str()),
         "{backed_out}: {}",
-        story(&closes)
+        details(&closes)
     );
 }
 
 /// Prints one night for people: `MAINT_SIM_NIGHT=drain cargo test -p maint-sim one_night -- --nocapture`; with
 /// `MAINT_SIM_SHELL=typed` in the typed shell.
 #[test]
-fn one_night_can_be_read() {
+fn print_scenario() {
     let name = std::env::var("MAINT_SIM_NIGHT").unwrap_or_else(|_| "drain".to_owned());
     let scenario = Scenario::named(&name).expect("a scenario");
     let typed = std::env::var("MAINT_SIM_SHELL").is_ok_and(|transport| transport == "typed");
     let transport = if typed { Transport::Typed } else { Transport::Api };
-    let night = night_in(transport, scenario, &Plan { seed: 1, ..Plan::default() });
-    println!("{}\n{}", night.log().join("\n"), story(&night));
-    assert!(night.violations.is_empty(), "{:#?}", night.violations);
+    let result = run_scenario_with(transport, scenario, &Plan { seed: 1, ..Plan::default() });
+    println!("{}\n{}", result.log().join("\n"), details(&result));
+    assert!(result.violations.is_empty(), "{:#?}", result.violations);
 }
 
 #[test]
-fn a_record_that_is_deleted_in_flight_goes_only_when_its_end_is_told() {
+fn deleted_maintenance_remains_until_its_result_is_notified() {
     async fn script(sim: &Simulation) {
         let person = Person::new(sim, "person");
-        person.asks("reboot", "pod", false).await;
+        person.request("reboot", "pod", false).await;
         sim.until_phase(&["Settling"]).await;
-        sim.mail.set_away(true);
-        assert!(person.deletes(&format!("/apis/maint.dev/v1alpha1/maintenances/{RECORD}")).await);
+        sim.mail.set_down(true);
+        assert!(person.delete(&format!("/apis/maint.dev/v1alpha1/maintenances/{RECORD}")).await);
         sleep(Duration::from_secs(60)).await;
-        sim.mail.set_away(false);
+        sim.mail.set_down(false);
     }
-    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::WELL };
-    let night = night(&scenario, &Plan { seed: 1, ..Plan::default() });
-    assert!(night.history.mail.iter().any(|(_, text)| text.starts_with("n1 is done")), "{:#?}", night.history.mail);
-    assert_eq!((night.record(), night.violations), (None, Vec::new()));
+    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
+    let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+    assert!(
+        result.history.notifications.iter().any(|(_, text)| text.starts_with("n1 is done")),
+        "{:#?}",
+        result.history.notifications
+    );
+    assert_eq!((result.record(), result.violations), (None, Vec::new()));
 }
 
 #[test]
-fn a_node_that_comes_back_with_another_address_is_told_at_the_end() {
+fn changed_node_address_is_in_the_final_notification() {
     fn set_address(inner: &mut Inner, address: &str) {
         let second = serde_json::json!({"type": "InternalIP", "address": address});
         inner.store.edit(&ObjectKey::node(TARGET), |node| node["status"]["addresses"][1] = second);
     }
     async fn script(sim: &Simulation) {
         sim.with(|_, inner, _| set_address(inner, "fd00::1"));
-        Person::new(sim, "person").asks("reboot", "pod", false).await;
+        Person::new(sim, "person").request("reboot", "pod", false).await;
         sim.until_phase(&["Returning"]).await;
         sim.with(|_, inner, _| set_address(inner, "fd00::2"));
     }
-    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::WELL };
-    let night = night(&scenario, &Plan { seed: 1, ..Plan::default() });
-    let (_, last) = night.history.mail.last().expect("a message");
+    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
+    let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+    let (_, last) = result.history.notifications.last().expect("a message");
     assert!(last.starts_with("n1 is done") && last.contains("fd00::2"), "{last}");
 }
 
 #[test]
-fn nobody_is_evicted_where_the_cordon_goes_while_the_plan_is_written() {
+fn evicts_nothing_if_uncordoned_while_the_plan_is_written() {
     async fn script(sim: &Simulation) {
         let person = Person::new(sim, "person");
-        person.asks("reboot", "pod", false).await;
+        person.request("reboot", "pod", false).await;
         sim.until_phase(&["Draining"]).await;
-        person.cordons(TARGET, false).await;
+        person.set_cordon(TARGET, false).await;
     }
-    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::WELL };
-    let night = night(&scenario, &Plan { seed: 1, ..Plan::default() });
-    assert!(night.story().contains("pods to evict"), "the drain was decided: {}", night.story());
-    assert_eq!((night.end.outcome.as_str(), night.end.evicted.len()), ("CordonRemoved", 0), "{}", night.story());
+    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
+    let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+    assert!(result.details().contains("pods to evict"), "the drain was decided: {}", result.details());
+    assert_eq!((result.end.outcome.as_str(), result.end.evicted.len()), ("CordonRemoved", 0), "{}", result.details());
 }
 
 #[test]
-fn a_gap_of_dns_that_no_look_can_see_is_in_the_last_message() {
+fn dns_gap_between_polls_is_in_the_final_notification() {
     async fn script(sim: &Simulation) {
-        Person::new(sim, "person").asks("reboot", "pod", false).await;
+        Person::new(sim, "person").request("reboot", "pod", false).await;
         sim.until_phase(&["Settling"]).await;
         sim.with(|_, inner, _| {
             let key = ObjectKey::new("discovery.k8s.io", "endpointslices", "kube-system", "kube-dns-sim");
@@ -145,19 +149,19 @@ fn a_gap_of_dns_that_no_look_can_see_is_in_the_last_message() {
             assert!(inner.store.edit(&key, |slice| slice["endpoints"] = endpoints));
         });
     }
-    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::WELL };
+    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
     for transport in [Transport::Typed, Transport::Api] {
-        let night = night_in(transport, &scenario, &Plan { seed: 1, ..Plan::default() });
-        let (_, last) = night.history.mail.last().expect("a message");
+        let result = run_scenario_with(transport, &scenario, &Plan { seed: 1, ..Plan::default() });
+        let (_, last) = result.history.notifications.last().expect("a message");
         assert!(last.starts_with("n1 is done") && last.contains("NO DNS for 1 s"), "{last}");
     }
 }
 
 #[test]
-fn a_cancel_during_the_last_look_is_heard() {
+fn cancel_during_the_final_check_is_handled() {
     async fn script(sim: &Simulation) {
         let person = Person::new(sim, "person");
-        person.asks("reboot", "pod", false).await;
+        person.request("reboot", "pod", false).await;
         sim.until_phase(&["Draining"]).await;
         // The target's own API server stops nothing, and makes each look take seconds.
         sim.cluster.cut(0, Cut::Hang);
@@ -169,7 +173,7 @@ fn a_cancel_during_the_last_look_is_heard() {
         });
         sim.cluster.cut(0, Cut::No);
     }
-    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::WELL };
-    let night = night(&scenario, &Plan { seed: 1, ..Plan::default() });
-    assert_eq!((night.end.phase.as_str(), night.end.boots), ("Cancelled", 0), "{}", night.story());
+    let scenario = Scenario { script: |sim| Box::pin(script(sim)), ..scenario::SUCCESS };
+    let result = run_scenario(&scenario, &Plan { seed: 1, ..Plan::default() });
+    assert_eq!((result.end.phase.as_str(), result.end.boots), ("Cancelled", 0), "{}", result.details());
 }

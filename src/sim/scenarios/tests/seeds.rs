@@ -4,7 +4,7 @@
 use std::process::{Command, Stdio};
 
 use super::*;
-use crate::batch::wrongs;
+use crate::batch::end_state_failures;
 
 /// Seeds that are played.
 fn seeds() -> std::ops::Range<u64> {
@@ -20,28 +20,28 @@ fn by_seed(seed: u64) -> (&'static Scenario, Plan) {
     let scenario = &SCENARIOS[usize::try_from(seed).unwrap_or(0) % SCENARIOS.len()];
     let chances = Chances::drawn(8, || [0, 1, 3, 8, 20][usize::try_from(random.below(5)).unwrap_or(0)]);
     let chaos = Duration::from_secs(60 + random.below(120));
-    (scenario, Plan { seed, chances, chaos, havoc: true, ..Plan::default() })
+    (scenario, Plan { seed, chances, chaos, outages: true, ..Plan::default() })
 }
 
-fn play_seed(transport: Transport, seed: u64) -> SimulationResult {
+fn run_seed(transport: Transport, seed: u64) -> SimulationResult {
     let (scenario, plan) = by_seed(seed);
-    night_in(transport, scenario, &plan)
+    run_scenario_with(transport, scenario, &plan)
 }
 
 #[test]
-fn chance_breaks_nothing_and_a_seed_is_a_night_in_every_process() {
-    by_chance(Transport::Api, "chance_breaks_nothing_and_a_seed_is_a_night_in_every_process");
+fn random_simulations_are_safe_and_deterministic() {
+    check_seeds(Transport::Api, "chance_breaks_nothing_and_a_seed_is_a_night_in_every_process");
 }
 
 #[test]
-fn chance_breaks_nothing_in_the_typed_shell_either() {
-    by_chance(Transport::Typed, "chance_breaks_nothing_in_the_typed_shell_either");
+fn random_typed_simulations_are_safe_and_deterministic() {
+    check_seeds(Transport::Typed, "chance_breaks_nothing_in_the_typed_shell_either");
 }
 
 /// Plays all seeds here and in a second process, which runs the test of this name alone.
-fn by_chance(transport: Transport, test: &str) {
+fn check_seeds(transport: Transport, test: &str) {
     if std::env::var_os(SECOND).is_some() {
-        return tell_hashes(transport);
+        return print_hashes(transport);
     }
     let program = std::env::current_exe().expect("our own program");
     let second = Command::new(program)
@@ -54,15 +54,15 @@ fn by_chance(transport: Transport, test: &str) {
     let mut ends: BTreeMap<String, u64> = BTreeMap::new();
     let mut hits: BTreeMap<&str, u64> = BTreeMap::new();
     for seed in seeds() {
-        let night = play_seed(transport, seed);
-        let wrongs = wrongs(&night);
-        if !wrongs.is_empty() {
+        let result = run_seed(transport, seed);
+        let failures = end_state_failures(&result);
+        if !failures.is_empty() {
             let name = by_seed(seed).0.name;
-            bad.push(format!("seed {seed}, {name}: {wrongs:?}\n{:#?}\n{}", night.violations, story(&night)));
+            bad.push(format!("seed {seed}, {name}: {failures:?}\n{:#?}\n{}", result.violations, details(&result)));
         }
-        hashes.push(format!("hash {seed} {:016x}", night.hash));
-        *ends.entry(format!("{} {}", night.end.phase, night.end.outcome)).or_default() += 1;
-        for (kind, count) in &night.hits {
+        hashes.push(format!("hash {seed} {:016x}", result.hash));
+        *ends.entry(format!("{} {}", result.end.phase, result.end.outcome)).or_default() += 1;
+        for (kind, count) in &result.hits {
             *hits.entry(kind).or_default() += count;
         }
     }
@@ -79,9 +79,9 @@ fn by_chance(transport: Transport, test: &str) {
 }
 
 /// What the second process is for.
-fn tell_hashes(transport: Transport) {
+fn print_hashes(transport: Transport) {
     println!();
     for seed in seeds() {
-        println!("hash {seed} {:016x}", play_seed(transport, seed).hash);
+        println!("hash {seed} {:016x}", run_seed(transport, seed).hash);
     }
 }

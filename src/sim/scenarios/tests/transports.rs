@@ -27,10 +27,10 @@ fn without_hashes(line: &str) -> String {
 }
 
 /// What each client, the world among them, wrote: when, what, with what answer and what effect.
-fn writes(night: &SimulationResult) -> BTreeMap<String, Vec<String>> {
+fn writes(result: &SimulationResult) -> BTreeMap<String, Vec<String>> {
     let mut found: BTreeMap<String, Vec<String>> = BTreeMap::new();
-    let uid = night.record().and_then(|record| record.metadata.uid.clone()).expect("the record is there");
-    for step in night.history.steps.iter().filter(|step| !matches!(step.verb, "get" | "list" | "watch")) {
+    let uid = result.record().and_then(|record| record.metadata.uid.clone()).expect("the record is there");
+    for step in result.history.steps.iter().filter(|step| !matches!(step.verb, "get" | "list" | "watch")) {
         let Step { at, verb, path, code, .. } = step;
         let body = step.body.as_ref().map_or(Value::Null, |body| without_versions(body));
         let changed: Vec<&str> = step.changes.iter().map(|change| change.key.name.as_str()).collect();
@@ -46,19 +46,20 @@ fn writes(night: &SimulationResult) -> BTreeMap<String, Vec<String>> {
 
 /// Where a person's word comes at the very instant of a look: whether the look still misses it is a matter of order. So
 /// it is whether the replica on the target sees the new record before it leads, and abstains, or only then.
-const AT_ONE_INSTANT: &[&str] = &["cancelled", "halted", "on-hold", "leader-on-target"];
+const ORDER_DEPENDENT: &[&str] = &["cancelled", "halted", "on-hold", "leader-on-target"];
 
 #[test]
-fn every_scenario_is_the_same_night_in_both_shells() {
+fn scenarios_are_identical_with_both_transports() {
     let (mut compared, mut ends) = (0, 0);
     for scenario in SCENARIOS {
         let plan = Plan { seed: 1, ..Plan::default() };
-        let (api, typed) = (night_in(Transport::Api, scenario, &plan), night_in(Transport::Typed, scenario, &plan));
+        let (api, typed) =
+            (run_scenario_with(Transport::Api, scenario, &plan), run_scenario_with(Transport::Typed, scenario, &plan));
         let name = scenario.name;
         assert_eq!(typed.end, api.end, "{name}");
         assert_eq!(typed.violations, Vec::new(), "{name}");
         ends += 1;
-        if AT_ONE_INSTANT.contains(&name) {
+        if ORDER_DEPENDENT.contains(&name) {
             continue;
         }
         let (left, right) = (writes(&api), writes(&typed));

@@ -7,6 +7,6 @@ use super::super::kured::{Chaos, KuredResult, SCENARIOS, Scenario, simulate, sim
 use super::*;
 
 /// Plays a night in a runtime of its own.
-fn night(scenario: &Scenario, plan: &Plan) -> KuredResult {
+fn run_scenario(scenario: &Scenario, plan: &Plan) -> KuredResult {
     sample::block_on(simulate(Transport::Typed, scenario, plan))
 }

@@ -9,7 +9,7 @@ use anyhow::{Context, Result, bail, ensure};
 use serde_json::json;
 
 use super::super::{Case, case};
-use super::{Wanted, check};
+use super::{ExpectedFinding, check};
 use crate::harness::control_plane::Stop;
 use crate::harness::etcd_voter::Voter;
 use crate::harness::longhorn::Volume;
@@ -18,24 +18,24 @@ use crate::harness::objects::{self, condition};
 use crate::harness::proxy::Tunnel;
 use crate::harness::{Cluster, node_name, wait};
 
-type Broken = Pin<Box<dyn Future<Output = Result<()>> + Send>>;
+type Injection = Pin<Box<dyn Future<Output = Result<()>> + Send>>;
 
 /// One thing that breaks, and exactly what stops then. All ask for worker2.
 struct Row {
     name: &'static str,
-    spoil: fn(Arc<Cluster>) -> Broken,
-    wanted: &'static [Wanted],
+    inject: fn(Arc<Cluster>) -> Injection,
+    expected: &'static [ExpectedFinding],
 }
 
 /// Gate, reason, object, field, value.
-const fn says(
+const fn finding(
     gate: &'static str,
     reason: &'static str,
     object: &'static str,
     field: &'static str,
     value: &'static str,
-) -> Wanted {
-    Wanted { gate, reason, object, field, value }
+) -> ExpectedFinding {
+    ExpectedFinding { gate, reason, object, field, value }
 }
 
 const DNS: &str = "Service kube-system/kube-dns";
@@ -51,36 +51,42 @@ const HOLD: &str = r#"maint.dev/hold={"by":"anna","since":"2026-01-01T00:00:00Z"
 const ROWS: &[Row] = &[
     Row {
         name: "check::coredns_at_one_replica",
-        spoil: |cluster| Box::pin(one_replica(cluster)),
-        wanted: &[
-            says("coredns-replicas", "CoreDNSReplicasInsufficient", DNS, "ready endpoints", "1"),
-            says("coredns-spread", "CoreDNSReplicasColocated", DNS, "Ready nodes with an endpoint", "1"),
+        inject: |cluster| Box::pin(one_replica(cluster)),
+        expected: &[
+            finding("coredns-replicas", "CoreDNSReplicasInsufficient", DNS, "ready endpoints", "1"),
+            finding("coredns-spread", "CoreDNSReplicasColocated", DNS, "Ready nodes with an endpoint", "1"),
         ],
     },
     Row {
         name: "check::coredns_on_one_node",
-        spoil: |cluster| Box::pin(one_node(cluster)),
-        wanted: &[says("coredns-spread", "CoreDNSReplicasColocated", DNS, "Ready nodes with an endpoint", "1")],
+        inject: |cluster| Box::pin(one_node(cluster)),
+        expected: &[finding("coredns-spread", "CoreDNSReplicasColocated", DNS, "Ready nodes with an endpoint", "1")],
     },
     Row {
         name: "check::scaling_inactive",
-        spoil: |cluster| Box::pin(scaling_inactive(cluster)),
-        wanted: &[says("coredns-hpa", "HPAScalingInactive", AUTOSCALER, SCALING, "False (FailedGetResourceMetric)")],
+        inject: |cluster| Box::pin(scaling_inactive(cluster)),
+        expected: &[finding(
+            "coredns-hpa",
+            "HPAScalingInactive",
+            AUTOSCALER,
+            SCALING,
+            "False (FailedGetResourceMetric)",
+        )],
     },
     Row {
         name: "check::volume_rebuilding",
-        spoil: |cluster| Box::pin(volume(cluster, "pvc-home", Volume::Rebuilding(3))),
-        wanted: &[says("longhorn-volumes", "LonghornVolumeRebuilding", HOME, "rebuild of pvc-home-r-3", "WO")],
+        inject: |cluster| Box::pin(volume(cluster, "pvc-home", Volume::Rebuilding(3))),
+        expected: &[finding("longhorn-volumes", "LonghornVolumeRebuilding", HOME, "rebuild of pvc-home-r-3", "WO")],
     },
     Row {
         name: "check::volume_waits_for_replenishment",
-        spoil: |cluster| Box::pin(volume(cluster, "pvc-home", Volume::Waiting(3))),
-        wanted: &[says("longhorn-volumes", "LonghornVolumeDegraded", HOME, "status.robustness", "degraded")],
+        inject: |cluster| Box::pin(volume(cluster, "pvc-home", Volume::Waiting(3))),
+        expected: &[finding("longhorn-volumes", "LonghornVolumeDegraded", HOME, "status.robustness", "degraded")],
     },
     Row {
         name: "check::last_healthy_copy_on_target",
-        spoil: |cluster| Box::pin(volume(cluster, "pvc-media", Volume::SingleReplica(2))),
-        wanted: &[says(
+        inject: |cluster| Box::pin(volume(cluster, "pvc-media", Volume::SingleReplica(2))),
+        expected: &[finding(
             "longhorn-volumes",
             "LonghornLastReplicaOnTarget",
             "Volume longhorn-system/pvc-media",
@@ -90,29 +96,35 @@ const ROWS: &[Row] = &[
     },
     Row {
         name: "check::volume_faulted",
-        spoil: |cluster| Box::pin(volume(cluster, "pvc-home", Volume::Faulted)),
-        wanted: &[says("longhorn-volumes", "LonghornVolumeFaulted", HOME, "status.robustness", "faulted")],
+        inject: |cluster| Box::pin(volume(cluster, "pvc-home", Volume::Faulted)),
+        expected: &[finding("longhorn-volumes", "LonghornVolumeFaulted", HOME, "status.robustness", "faulted")],
     },
     Row {
         name: "check::other_node_not_ready",
-        spoil: |cluster| Box::pin(not_ready(cluster)),
-        wanted: &[
-            says("exclusive", "TooManyUnavailable", "Node worker3", READY, "NotReady"),
-            says("nodes-ready", "NodeNotReady", "Node worker3", READY, "Unknown (NodeStatusUnknown)"),
-            says("longhorn-volumes", "LonghornVolumeDegraded", HOME, "healthy copies", "2"),
-            says("control-plane", "EtcdQuorumAtRisk", "etcd", "healthy voters without the target", "1"),
-            says("kubelet-reachability", "KubeletUnreachable", "Node worker3", THROUGH_3, NO_TUNNEL),
+        inject: |cluster| Box::pin(not_ready(cluster)),
+        expected: &[
+            finding("exclusive", "TooManyUnavailable", "Node worker3", READY, "NotReady"),
+            finding("nodes-ready", "NodeNotReady", "Node worker3", READY, "Unknown (NodeStatusUnknown)"),
+            finding("longhorn-volumes", "LonghornVolumeDegraded", HOME, "healthy copies", "2"),
+            finding("control-plane", "EtcdQuorumAtRisk", "etcd", "healthy voters without the target", "1"),
+            finding("kubelet-reachability", "KubeletUnreachable", "Node worker3", THROUGH_3, NO_TUNNEL),
         ],
     },
     Row {
         name: "check::other_node_cordoned",
-        spoil: |cluster| Box::pin(kubectl(cluster, &["cordon", "worker3"])),
-        wanted: &[says("exclusive", "TooManyUnavailable", "Node worker3", "spec.unschedulable", "cordoned by kubectl")],
+        inject: |cluster| Box::pin(kubectl(cluster, &["cordon", "worker3"])),
+        expected: &[finding(
+            "exclusive",
+            "TooManyUnavailable",
+            "Node worker3",
+            "spec.unschedulable",
+            "cordoned by kubectl",
+        )],
     },
     Row {
         name: "check::target_cordoned",
-        spoil: |cluster| Box::pin(kubectl(cluster, &["cordon", "worker2"])),
-        wanted: &[says(
+        inject: |cluster| Box::pin(kubectl(cluster, &["cordon", "worker2"])),
+        expected: &[finding(
             "target",
             "TargetCordonedByOther",
             "Node worker2",
@@ -122,27 +134,27 @@ const ROWS: &[Row] = &[
     },
     Row {
         name: "check::api_server_killed",
-        spoil: |cluster| Box::pin(async move { cluster.stop_apiserver(3, Stop::Kill).await }),
-        wanted: &[
-            says("control-plane", "APIServerNotReady", "API server worker3", "/readyz", "not reachable: ..."),
-            says("kubelet-reachability", "APIServerUnreachable", "Node worker1", THROUGH_3, "server-down: ..."),
+        inject: |cluster| Box::pin(async move { cluster.stop_apiserver(3, Stop::Kill).await }),
+        expected: &[
+            finding("control-plane", "APIServerNotReady", "API server worker3", "/readyz", "not reachable: ..."),
+            finding("kubelet-reachability", "APIServerUnreachable", "Node worker1", THROUGH_3, "server-down: ..."),
         ],
     },
     Row {
         name: "check::api_server_frozen",
-        spoil: |cluster| {
+        inject: |cluster| {
             cluster.freeze_apiserver(3);
             Box::pin(async { Ok(()) })
         },
-        wanted: &[
-            says("control-plane", "APIServerNotReady", "API server worker3", "/readyz", "not reachable: ..."),
-            says("kubelet-reachability", "APIServerUnreachable", "Node worker1", THROUGH_3, "server-down: ..."),
+        expected: &[
+            finding("control-plane", "APIServerNotReady", "API server worker3", "/readyz", "not reachable: ..."),
+            finding("kubelet-reachability", "APIServerUnreachable", "Node worker1", THROUGH_3, "server-down: ..."),
         ],
     },
     Row {
         name: "check::etcd_learner",
-        spoil: |cluster| Box::pin(learner(cluster)),
-        wanted: &[says(
+        inject: |cluster| Box::pin(learner(cluster)),
+        expected: &[finding(
             "control-plane",
             "EtcdMemberNotVoter",
             "Node worker3",
@@ -152,18 +164,18 @@ const ROWS: &[Row] = &[
     },
     Row {
         name: "check::tunnel_cut",
-        spoil: |cluster| Box::pin(async move { cluster.cut(3, "worker1", Tunnel::Cut) }),
-        wanted: &[says("kubelet-reachability", "KubeletUnreachable", "Node worker1", THROUGH_3, NO_TUNNEL)],
+        inject: |cluster| Box::pin(async move { cluster.cut(3, "worker1", Tunnel::Cut) }),
+        expected: &[finding("kubelet-reachability", "KubeletUnreachable", "Node worker1", THROUGH_3, NO_TUNNEL)],
     },
     Row {
         name: "check::tunnel_cut_keeping_live_connections",
-        spoil: |cluster| Box::pin(cut_keeping_live(cluster)),
-        wanted: &[says("kubelet-reachability", "KubeletUnreachable", "Node worker1", THROUGH_3, NO_TUNNEL)],
+        inject: |cluster| Box::pin(cut_keeping_live(cluster)),
+        expected: &[finding("kubelet-reachability", "KubeletUnreachable", "Node worker1", THROUGH_3, NO_TUNNEL)],
     },
     Row {
         name: "check::tunnel_hangs",
-        spoil: |cluster| Box::pin(async move { cluster.cut(3, "worker1", Tunnel::Hang) }),
-        wanted: &[says(
+        inject: |cluster| Box::pin(async move { cluster.cut(3, "worker1", Tunnel::Hang) }),
+        expected: &[finding(
             "kubelet-reachability",
             "KubeletUnreachable",
             "Node worker1",
@@ -173,13 +185,13 @@ const ROWS: &[Row] = &[
     },
     Row {
         name: "check::kubelet_unhealthy",
-        spoil: |cluster| Box::pin(async move { cluster.set_kubelet_healthy("worker1", false) }),
-        wanted: &[says("kubelet-reachability", "KubeletUnhealthy", "Node worker1", THROUGH_3, "unhealthy: ...")],
+        inject: |cluster| Box::pin(async move { cluster.set_kubelet_healthy("worker1", false) }),
+        expected: &[finding("kubelet-reachability", "KubeletUnhealthy", "Node worker1", THROUGH_3, "unhealthy: ...")],
     },
     Row {
         name: "check::budget_that_never_allows",
-        spoil: |cluster| Box::pin(stubborn_budget(cluster)),
-        wanted: &[says(
+        inject: |cluster| Box::pin(unsatisfiable_budget(cluster)),
+        expected: &[finding(
             "disruption-budgets",
             "DisruptionBudgetPermanent",
             "PodDisruptionBudget case-check/shop",
@@ -189,8 +201,8 @@ const ROWS: &[Row] = &[
     },
     Row {
         name: "check::pod_that_nothing_brings_back",
-        spoil: |cluster| Box::pin(lone_pod(cluster)),
-        wanted: &[says(
+        inject: |cluster| Box::pin(bare_pod(cluster)),
+        expected: &[finding(
             "workloads",
             "PodWithoutController",
             "Pod case-check/alone",
@@ -200,8 +212,8 @@ const ROWS: &[Row] = &[
     },
     Row {
         name: "check::target_on_hold",
-        spoil: |cluster| Box::pin(kubectl(cluster, &["annotate", "node", "worker2", HOLD])),
-        wanted: &[says(
+        inject: |cluster| Box::pin(kubectl(cluster, &["annotate", "node", "worker2", HOLD])),
+        expected: &[finding(
             "control",
             "NodeOnHold",
             "Node worker2",
@@ -216,9 +228,9 @@ pub fn cases() -> Vec<Case> {
 }
 
 async fn blocked(cluster: Arc<Cluster>, row: &'static Row) -> Result<()> {
-    (row.spoil)(cluster.clone()).await.context("cannot break it")?;
-    let answer = check(&cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
-    answer.expect(3, "block", "unknown", row.wanted)?;
+    (row.inject)(cluster.clone()).await.context("cannot break it")?;
+    let output = check(&cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
+    output.expect(3, "block", "unknown", row.expected)?;
     if cluster.tunnel(3, 1) == Tunnel::CutKeepingLive {
         // Still the lie, after all that was asked.
         expect_plain_ok(&cluster).await?;
@@ -256,17 +268,17 @@ async fn one_node(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// Waits for the places of the ready DNS endpoints, and for the end of the rollout that leads there.
-async fn wait_for_dns(cluster: &Cluster, wanted: impl Fn(&[String]) -> bool) -> Result<()> {
+async fn wait_for_dns(cluster: &Cluster, expected: impl Fn(&[String]) -> bool) -> Result<()> {
     let client = cluster.client(1).await?;
     wait::until(wait::CONTROLLERS, "the DNS endpoints to be where they are wanted", || async {
         let nodes = objects::ready_dns_nodes(&client).await?;
         let dns = client.get(objects::COREDNS).await?;
         let status = &dns["status"];
-        let seen = status["observedGeneration"] == dns["metadata"]["generation"];
-        let over = ["replicas", "updatedReplicas", "availableReplicas"]
+        let observed = status["observedGeneration"] == dns["metadata"]["generation"];
+        let rolled_out = ["replicas", "updatedReplicas", "availableReplicas"]
             .iter()
             .all(|count| status[*count] == dns["spec"]["replicas"]);
-        if seen && over && wanted(&nodes) { Ok(Some(())) } else { bail!("{nodes:?}, {status}") }
+        if observed && rolled_out && expected(&nodes) { Ok(Some(())) } else { bail!("{nodes:?}, {status}") }
     })
     .await
 }
@@ -303,7 +315,7 @@ async fn not_ready(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// It wants all pods of its Deployment, some of them on each node.
-async fn stubborn_budget(cluster: Arc<Cluster>) -> Result<()> {
+async fn unsatisfiable_budget(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace("case-check").await?;
     cluster.deployment("case-check", "shop", 6, &json!({})).await?;
     let client = cluster.client(1).await?;
@@ -318,7 +330,7 @@ async fn stubborn_budget(cluster: Arc<Cluster>) -> Result<()> {
     .await
 }
 
-async fn lone_pod(cluster: Arc<Cluster>) -> Result<()> {
+async fn bare_pod(cluster: Arc<Cluster>) -> Result<()> {
     cluster.namespace("case-check").await?;
     let pod = json!({ "apiVersion": "v1", "kind": "Pod", "metadata": { "name": "alone" },
         "spec": { "nodeName": "worker2", "containers": [{ "name": "main", "image": "test" }] } });

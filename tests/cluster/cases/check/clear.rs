@@ -13,7 +13,7 @@ use maint_engine::runtime::Clock;
 use serde_json::Value;
 
 use super::super::{Case, case};
-use super::{Answer, check, maint};
+use super::{CheckOutput, check, maint};
 use crate::harness::longhorn::NAMESPACE;
 use crate::harness::net::NODES;
 use crate::harness::{Cluster, longhorn, objects};
@@ -31,30 +31,30 @@ pub fn cases() -> Vec<Case> {
 }
 
 /// Clear, and nothing warns but that nobody has found the nodes good so far.
-fn expect_clear(answer: &Answer, warned: &[(&str, &str)]) -> Result<()> {
-    answer.expect(0, "block", "unknown", &[])?;
-    let warnings: Vec<_> = answer
+fn expect_clear(output: &CheckOutput, warned: &[(&str, &str)]) -> Result<()> {
+    output.expect(0, "block", "unknown", &[])?;
+    let warnings: Vec<_> = output
         .findings()
         .iter()
         .filter(|finding| finding["status"] == "warn")
         .map(|finding| (finding["id"].as_str().unwrap_or(""), finding["reason"].as_str().unwrap_or("")))
         .collect();
     // A configuration without windows: nothing would start by itself.
-    let wanted = [&[("control", "PostCheckMissing"), ("window", "NoWindowConfigured")], warned].concat();
-    ensure!(warnings == wanted, "warnings {warnings:?}, wanted {wanted:?}");
+    let expected = [&[("control", "PostCheckMissing"), ("window", "NoWindowConfigured")], warned].concat();
+    ensure!(warnings == expected, "warnings {warnings:?}, wanted {expected:?}");
     Ok(())
 }
 
 async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
     let mark = cluster.audit_mark();
-    let answer = check(&cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
-    expect_clear(&answer, &[])?;
-    let gates: Vec<_> = answer.findings().iter().filter_map(|finding| finding["id"].as_str()).collect();
-    let asked = GATES.iter().filter(|gate| gate.default_policy != Policy::Off);
-    let all: Vec<_> = asked.map(|gate| gate.id.as_str()).collect();
+    let output = check(&cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
+    expect_clear(&output, &[])?;
+    let gates: Vec<_> = output.findings().iter().filter_map(|finding| finding["id"].as_str()).collect();
+    let enabled = GATES.iter().filter(|gate| gate.default_policy != Policy::Off);
+    let all: Vec<_> = enabled.map(|gate| gate.id.as_str()).collect();
     ensure!(gates == all, "gates {gates:?}");
     for gate in all {
-        ensure!(answer.text.contains(&format!(" {gate} ")), "people are not told of {gate}:\n{}", answer.text);
+        ensure!(output.text.contains(&format!(" {gate} ")), "people are not told of {gate}:\n{}", output.text);
     }
     for (gate, part) in [
         ("coredns-hpa", "HorizontalPodAutoscaler kube-system/coredns scales"),
@@ -66,13 +66,13 @@ async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
         ),
         ("kubelet-reachability", "all 9 paths from 3 API servers to the kubelets are whole"),
     ] {
-        let message = answer.finding(gate)?["message"].as_str().unwrap_or("");
-        ensure!(message.contains(part) && answer.text.contains(part), "{gate} says {message}");
+        let message = output.finding(gate)?["message"].as_str().unwrap_or("");
+        ensure!(message.contains(part) && output.text.contains(part), "{gate} says {message}");
     }
     // All nodes at once, and whatever is asked, nothing is changed.
-    let answer = check(&cluster, &cluster.kubeconfig_path(), &[]).await?;
-    let nodes = answer.report["nodes"].as_array().map_or(0, Vec::len);
-    ensure!(answer.exit == 0 && nodes == NODES, "all nodes: exit {}, {nodes} nodes:\n{}", answer.exit, answer.text);
+    let output = check(&cluster, &cluster.kubeconfig_path(), &[]).await?;
+    let nodes = output.report["nodes"].as_array().map_or(0, Vec::len);
+    ensure!(output.exit == 0 && nodes == NODES, "all nodes: exit {}, {nodes} nodes:\n{}", output.exit, output.text);
     let log = cluster.audit_since(&mark)?.by("maint/");
     ensure!(!log.0.is_empty() && log.writes().is_empty(), "{} requests, writes: {:?}", log.0.len(), log.writes());
     Ok(())
@@ -80,24 +80,24 @@ async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
 
 async fn without_autoscaler(cluster: Arc<Cluster>) -> Result<()> {
     cluster.client(1).await?.delete(objects::COREDNS_HPA, None).await?;
-    let answer = check(&cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
-    expect_clear(&answer, &[("coredns-hpa", "CoreDNSFloorMissing")])
+    let output = check(&cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
+    expect_clear(&output, &[("coredns-hpa", "CoreDNSFloorMissing")])
 }
 
 async fn without_longhorn(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     longhorn::remove(&client).await?;
-    let judged = judge_without_longhorn(&cluster).await;
+    let result = check_without_longhorn(&cluster).await;
     // Also after a failure: nothing else works without the kinds.
     cluster.longhorn.create(&client).await?;
-    judged
+    result
 }
 
-async fn judge_without_longhorn(cluster: &Cluster) -> Result<()> {
-    let answer = check(cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
-    expect_clear(&answer, &[])?;
+async fn check_without_longhorn(cluster: &Cluster) -> Result<()> {
+    let output = check(cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
+    expect_clear(&output, &[])?;
     for gate in ["longhorn-volumes", "longhorn-system"] {
-        let finding = answer.finding(gate)?;
+        let finding = output.finding(gate)?;
         let absent = finding["status"] == "not-applicable" && finding["reason"] == "NotInstalled";
         ensure!(absent, "in {NAMESPACE}: {finding}");
     }
@@ -113,19 +113,19 @@ async fn matrix(cluster: Arc<Cluster>) -> Result<()> {
     }
     let options = AccessOptions { kubeconfig: Some(cluster.kubeconfig_path()), ..AccessOptions::default() };
     let observer = LiveObserver::connect(&options, Arc::new(Settings::default()), Clock::real()).await?;
-    let wanted = Wanted {
+    let expected = Wanted {
         sources: Wanted::PROBE_SOURCES.iter().copied().chain([maint_core::api::SourceId::Matrix]).collect(),
         target: None,
-        every_pair: false,
+        all_paths: false,
     };
     let mut taken = Vec::new();
     for sweep in 0..SWEEPS {
         let start = std::time::Instant::now();
-        let facts = observer.observe(&wanted).await;
+        let facts = observer.observe(&expected).await;
         taken.push(start.elapsed().as_secs_f64() * 1_000.0);
         let matrix = facts.matrix.known().context("no matrix")?;
-        let odd: Vec<_> = matrix.cells.iter().filter(|cell| cell.verdict.as_str() != "green").collect();
-        ensure!(matrix.cells.len() == NODES * NODES && odd.is_empty(), "sweep {sweep}: {odd:?}");
+        let failed: Vec<_> = matrix.cells.iter().filter(|cell| cell.verdict.as_str() != "green").collect();
+        ensure!(matrix.cells.len() == NODES * NODES && failed.is_empty(), "sweep {sweep}: {failed:?}");
     }
     taken.sort_by(f64::total_cmp);
     println!("\nfigure matrix.3x3.ms {:.0} ms", taken[SWEEPS / 2]);

@@ -9,7 +9,7 @@ use serde_json::Value;
 
 use super::super::{Case, case};
 use super::unknown::account_without;
-use super::{Answer, MAINT, check, maint};
+use super::{CheckOutput, MAINT, check, maint};
 use crate::harness::longhorn::Volume;
 use crate::harness::{Cluster, wait};
 
@@ -50,35 +50,39 @@ const LIVE_ONLY: [&str; 2] = ["control-plane", "kubelet-reachability"];
 
 pub fn cases() -> Vec<Case> {
     vec![
-        case("check::dump_of_a_healthy_cluster", |cluster| same(cluster, None)),
-        case("check::dump_with_a_volume_rebuilding", |cluster| same(cluster, Some(Volume::Rebuilding(3)))),
-        case("check::dump_by_the_line_of_the_guide", one_line),
+        case("check::dump_of_a_healthy_cluster", |cluster| dump_matches_live(cluster, None)),
+        case("check::dump_with_a_volume_rebuilding", |cluster| dump_matches_live(cluster, Some(Volume::Rebuilding(3)))),
+        case("check::dump_by_the_line_of_the_guide", guide_command),
     ]
 }
 
-async fn same(cluster: Arc<Cluster>, home: Option<Volume>) -> Result<()> {
+async fn dump_matches_live(cluster: Arc<Cluster>, home: Option<Volume>) -> Result<()> {
     if let Some(state) = home {
         cluster.set_volume("pvc-home", state).await?;
     }
     let live = check(&cluster, &cluster.kubeconfig_path(), &[]).await?;
-    let wanted_exit = if home.is_some() { 3 } else { 0 };
-    ensure!(live.exit == wanted_exit, "live: exit {}:\n{}", live.exit, live.text);
+    let expected_exit = if home.is_some() { 3 } else { 0 };
+    ensure!(live.exit == expected_exit, "live: exit {}:\n{}", live.exit, live.text);
     for format in ["yaml", "json"] {
         let folder = cluster.folder().join(format!("dump-{format}"));
         save(&cluster, &folder, format).await?;
         // A dump needs no cluster: this kubeconfig leads nowhere.
         let path = folder.display().to_string();
         let dump = check(&cluster, Path::new("/nowhere"), &["--from", &path, "--complete"]).await?;
-        ensure!(dump.exit == wanted_exit, "{format}: exit {}:\n{}", dump.exit, dump.text);
+        ensure!(dump.exit == expected_exit, "{format}: exit {}:\n{}", dump.exit, dump.text);
         ensure!(dump.report["source"]["kind"] == "dump" && live.report["source"]["kind"] == "live", "sources");
         compare(&live.report, &dump.report).with_context(|| format!("{format}:\n{}\n{}", live.text, dump.text))?;
         // Nothing is attached here, and kubectl writes an empty list for "none" and for "forbidden" alike.
-        let doubtful = check(&cluster, Path::new("/nowhere"), &["--from", &path]).await?;
-        ensure!(doubtful.exit == if wanted_exit == 0 { 4 } else { wanted_exit }, "{format}: exit {}", doubtful.exit);
+        let incomplete = check(&cluster, Path::new("/nowhere"), &["--from", &path]).await?;
         ensure!(
-            doubtful.gates("unknown").contains(&"attachments") && doubtful.text.contains("--complete"),
+            incomplete.exit == if expected_exit == 0 { 4 } else { expected_exit },
+            "{format}: exit {}",
+            incomplete.exit
+        );
+        ensure!(
+            incomplete.gates("unknown").contains(&"attachments") && incomplete.text.contains("--complete"),
             "{}",
-            doubtful.text
+            incomplete.text
         );
         std::fs::remove_dir_all(&folder)?;
     }
@@ -88,7 +92,7 @@ async fn same(cluster: Arc<Cluster>, home: Option<Volume>) -> Result<()> {
 }
 
 /// Runs the guide's line as it stands there, and judges what it saved.
-pub(super) async fn by_the_guide(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<Answer> {
+pub(super) async fn check_guide_dump(cluster: &Cluster, kubeconfig: &Path, arguments: &[&str]) -> Result<CheckOutput> {
     let mut lines = include_str!("../../../../runbooks/guide/checking.md").lines();
     let line = lines.find(|line| line.ends_with("> dump.json")).context("no such line in the guide")?;
     let kubectl = cluster.kubectl();
@@ -101,13 +105,13 @@ pub(super) async fn by_the_guide(cluster: &Cluster, kubeconfig: &Path, arguments
 }
 
 /// No `--complete` is needed, and what could not be saved is named.
-async fn one_line(cluster: Arc<Cluster>) -> Result<()> {
+async fn guide_command(cluster: Arc<Cluster>) -> Result<()> {
     let live = check(&cluster, &cluster.kubeconfig_path(), &[]).await?;
-    let dump = by_the_guide(&cluster, &cluster.kubeconfig_path(), &[]).await?;
-    dump.stops(0, "unknown")?;
+    let dump = check_guide_dump(&cluster, &cluster.kubeconfig_path(), &[]).await?;
+    dump.expect_exit(0, "unknown")?;
     compare(&live.report, &dump.report)?;
-    let lacking = by_the_guide(&cluster, &account_without(&cluster, "longhorn.io", "engines").await?, &[]).await?;
-    lacking.stops(4, "block")?;
+    let lacking = check_guide_dump(&cluster, &account_without(&cluster, "longhorn.io", "engines").await?, &[]).await?;
+    lacking.expect_exit(4, "block")?;
     ensure!(lacking.text.contains("no file in the dump has kind Engine (longhorn.io)"), "{}", lacking.text);
     Ok(())
 }
@@ -126,7 +130,7 @@ async fn save(cluster: &Cluster, folder: &Path, format: &str) -> Result<()> {
 }
 
 /// All that does not depend on when it was asked.
-fn told(finding: &Value) -> Value {
+fn without_timestamp(finding: &Value) -> Value {
     let mut finding = finding.clone();
     if let Some(fields) = finding.as_object_mut() {
         fields.remove("observedAt");
@@ -153,7 +157,7 @@ pub(super) fn compare(live: &Value, dump: &Value) -> Result<()> {
                 ensure!(live["id"] == dump["id"] && dump["status"] != "block", "{dump}");
                 continue;
             }
-            ensure!(told(live) == told(dump), "live {live}\ndump {dump}");
+            ensure!(without_timestamp(live) == without_timestamp(dump), "live {live}\ndump {dump}");
         }
     }
     Ok(())

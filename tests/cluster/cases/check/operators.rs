@@ -12,9 +12,9 @@ use serde_json::{Value, json};
 
 use super::super::{Case, case};
 use super::unknown::account_without;
-use super::{Answer, Wanted, check, dump, maint};
+use super::{CheckOutput, ExpectedFinding, check, dump, maint};
 use crate::harness::client::Client;
-use crate::harness::garble::{Garble, Garbler};
+use crate::harness::fault_proxy::{FaultProxy, ListFault};
 use crate::harness::longhorn::{self, Volume};
 use crate::harness::objects::{CASE_LABEL, is_true};
 use crate::harness::{Cluster, wait};
@@ -31,8 +31,8 @@ struct Operator {
     /// The kind whose storage is starting, and of which an object is wrong.
     resource: &'static str,
     /// That object, without kind and namespace; Longhorn's are the harness'.
-    wrong: Option<fn() -> Value>,
-    wanted: Wanted,
+    unhealthy: Option<fn() -> Value>,
+    expected: ExpectedFinding,
 }
 
 fn failing() -> Value {
@@ -42,38 +42,38 @@ fn failing() -> Value {
 
 #[rustfmt::skip]
 const OPERATORS: &[Operator] = &[
-    Operator { group: LONGHORN, resource: "volumes", wrong: None,
-        wanted: Wanted { gate: "longhorn-volumes", reason: "LonghornVolumeDegraded",
+    Operator { group: LONGHORN, resource: "volumes", unhealthy: None,
+        expected: ExpectedFinding { gate: "longhorn-volumes", reason: "LonghornVolumeDegraded",
             object: "Volume longhorn-system/pvc-home", field: "status.robustness", value: "degraded" } },
     Operator { group: "postgresql.cnpg.io", resource: "clusters",
-        wrong: Some(|| json!({ "metadata": { "name": "db" }, "spec": { "instances": 3 }, "status": { "readyInstances": 1,
+        unhealthy: Some(|| json!({ "metadata": { "name": "db" }, "spec": { "instances": 3 }, "status": { "readyInstances": 1,
             "phase": "Creating a new replica", "currentPrimary": "db-1", "targetPrimary": "db-1",
             "conditions": [{ "type": "Ready", "status": "False" }] } })),
-        wanted: Wanted { gate: "databases", reason: "DatabaseIncomplete",
+        expected: ExpectedFinding { gate: "databases", reason: "DatabaseIncomplete",
             object: "Cluster operators/db", field: "status.readyInstances", value: "1" } },
     Operator { group: "cilium.io", resource: "ciliumnodes",
-        wrong: Some(|| json!({ "metadata": { "name": "worker1" }, "spec": { "ipam": { "podCIDRs": ["10.99.0.0/24"] } } })),
-        wanted: Wanted { gate: "network-agent", reason: "NetworkPodCIDRMismatch",
+        unhealthy: Some(|| json!({ "metadata": { "name": "worker1" }, "spec": { "ipam": { "podCIDRs": ["10.99.0.0/24"] } } })),
+        expected: ExpectedFinding { gate: "network-agent", reason: "NetworkPodCIDRMismatch",
             object: "CiliumNode worker1", field: "spec.ipam.podCIDRs", value: "10.99.0.0/24" } },
     Operator { group: "upgrade.cattle.io", resource: "plans",
-        wrong: Some(|| json!({ "metadata": { "name": "k3s" }, "spec": {}, "status": { "applying": ["worker3"] } })),
-        wanted: Wanted { gate: "upgrades", reason: "UpgradeApplying",
+        unhealthy: Some(|| json!({ "metadata": { "name": "k3s" }, "spec": {}, "status": { "applying": ["worker3"] } })),
+        expected: ExpectedFinding { gate: "upgrades", reason: "UpgradeApplying",
             object: "Plan operators/k3s", field: "status.applying", value: "worker3" } },
-    Operator { group: "kustomize.toolkit.fluxcd.io", resource: "kustomizations", wrong: Some(failing),
-        wanted: Wanted { gate: "gitops", reason: "GitOpsFailing",
+    Operator { group: "kustomize.toolkit.fluxcd.io", resource: "kustomizations", unhealthy: Some(failing),
+        expected: ExpectedFinding { gate: "gitops", reason: "GitOpsFailing",
             object: "Kustomization operators/apps", field: "status.conditions[Ready]", value: "False..." } },
-    Operator { group: "helm.toolkit.fluxcd.io", resource: "helmreleases", wrong: Some(failing),
-        wanted: Wanted { gate: "gitops", reason: "GitOpsFailing",
+    Operator { group: "helm.toolkit.fluxcd.io", resource: "helmreleases", unhealthy: Some(failing),
+        expected: ExpectedFinding { gate: "gitops", reason: "GitOpsFailing",
             object: "HelmRelease operators/apps", field: "status.conditions[Ready]", value: "False..." } },
     Operator { group: "velero.io", resource: "restores",
-        wrong: Some(|| json!({ "metadata": { "name": "shop" }, "status": { "phase": "InProgress" } })),
-        wanted: Wanted { gate: "backups", reason: "RestoreRunning",
+        unhealthy: Some(|| json!({ "metadata": { "name": "shop" }, "status": { "phase": "InProgress" } })),
+        expected: ExpectedFinding { gate: "backups", reason: "RestoreRunning",
             object: "Restore operators/shop", field: "status.phase", value: "InProgress" } },
     Operator { group: "kubevirt.io", resource: "virtualmachineinstances",
-        wrong: Some(|| json!({ "metadata": { "name": "vm" }, "spec": { "evictionStrategy": "LiveMigrate" },
+        unhealthy: Some(|| json!({ "metadata": { "name": "vm" }, "spec": { "evictionStrategy": "LiveMigrate" },
             "status": { "phase": "Running", "nodeName": "worker2",
                 "conditions": [{ "type": "LiveMigratable", "status": "False", "reason": "DisksNotLiveMigratable" }] } })),
-        wanted: Wanted { gate: "virtual-machines", reason: "VirtualMachineCannotMove",
+        expected: ExpectedFinding { gate: "virtual-machines", reason: "VirtualMachineCannotMove",
             object: "VirtualMachineInstance operators/vm", field: "status.conditions[LiveMigratable]", value: "False..." } },
 ];
 
@@ -99,19 +99,19 @@ pub fn cases() -> Vec<Case> {
 async fn all_states(cluster: Arc<Cluster>) -> Result<()> {
     let client = cluster.client(1).await?;
     longhorn::remove(&client).await?;
-    let judged = judge(&cluster, &client).await;
+    let result = check_states(&cluster, &client).await;
     // Also after a failure: nothing else works without Longhorn, and the next case must not see kinds that are going.
     cluster.longhorn.create(&client).await?;
     let others = kinds().filter(|spec| spec.group != LONGHORN).map(|spec| remove(&client, spec));
     try_join_all(others.collect::<Vec<_>>()).await?;
-    judged
+    result
 }
 
-async fn judge(cluster: &Cluster, client: &Client) -> Result<()> {
+async fn check_states(cluster: &Cluster, client: &Client) -> Result<()> {
     let absent = check(cluster, &cluster.kubeconfig_path(), &["worker2"]).await?;
-    absent.stops(0, "unknown")?;
+    absent.expect_exit(0, "unknown")?;
     for operator in OPERATORS {
-        let finding = absent.finding(operator.wanted.gate)?;
+        let finding = absent.finding(operator.expected.gate)?;
         ensure!(finding["reason"] == "NotInstalled", "{finding}");
     }
     let settings = cluster.folder().join("strict.toml").display().to_string();
@@ -130,8 +130,8 @@ async fn judge(cluster: &Cluster, client: &Client) -> Result<()> {
     cluster.longhorn.create(client).await?;
     installed(cluster, client, &arguments).await?;
     for operator in OPERATORS {
-        let answer = check(cluster, &account_without(cluster, operator.group, "all").await?, &arguments).await?;
-        forbidden(&answer, operator)?;
+        let output = check(cluster, &account_without(cluster, operator.group, "all").await?, &arguments).await?;
+        forbidden(&output, operator)?;
     }
     Ok(())
 }
@@ -180,14 +180,14 @@ async fn network_agents(client: &Client) -> Result<()> {
 
 /// The list is asked for again, and then is neither unknown nor absent. Answers whether the 429 was the server's own.
 async fn just_created(cluster: &Cluster, operator: &Operator, settings: &str) -> Result<u64> {
-    let proxy = Garbler::start(cluster, operator.resource, Garble::Starting).await?;
+    let proxy = FaultProxy::start(cluster, operator.resource, ListFault::Starting).await?;
     let run = maint(cluster, proxy.kubeconfig(), &["check", "worker2", "--config", settings, "-o", "json"]).await?;
     let report = serde_json::from_str(&run.stdout).with_context(|| format!("{run:?}"))?;
-    let answer = Answer { exit: run.exit, report, text: run.stdout };
-    let finding = answer.finding(operator.wanted.gate)?;
+    let output = CheckOutput { exit: run.exit, report, text: run.stdout };
+    let finding = output.finding(operator.expected.gate)?;
     // Cilium's agents have no CiliumNodes yet, which only a list that was read can tell.
-    let wanted = if operator.group == "cilium.io" { operator.wanted.reason } else { "Passed" };
-    ensure!(proxy.spoiled() >= 2 && finding["reason"] == wanted, "asked {} times: {finding}", proxy.spoiled());
+    let expected = if operator.group == "cilium.io" { operator.expected.reason } else { "Passed" };
+    ensure!(proxy.injected() >= 2 && finding["reason"] == expected, "asked {} times: {finding}", proxy.injected());
     Ok(proxy.refused())
 }
 
@@ -195,8 +195,8 @@ async fn just_created(cluster: &Cluster, operator: &Operator, settings: &str) ->
 async fn installed(cluster: &Cluster, client: &Client, arguments: &[&str]) -> Result<()> {
     cluster.set_volume("pvc-home", Volume::Waiting(3)).await?;
     for operator in OPERATORS {
-        let Some(wrong) = operator.wrong else { continue };
-        let (spec, mut object) = (operator.spec()?, wrong());
+        let Some(unhealthy) = operator.unhealthy else { continue };
+        let (spec, mut object) = (operator.spec()?, unhealthy());
         let version = format!("{}/{}", spec.group, spec.version);
         let within = if is_namespaced(spec) { format!("/namespaces/{NAMESPACE}") } else { String::new() };
         (object["apiVersion"], object["kind"]) = (json!(version), json!(spec.kind));
@@ -214,20 +214,20 @@ async fn installed(cluster: &Cluster, client: &Client, arguments: &[&str]) -> Re
     })
     .await?;
     let live = check(cluster, &cluster.kubeconfig_path(), arguments).await?;
-    live.expect(3, "block", "unknown", &OPERATORS.iter().map(|operator| operator.wanted).collect::<Vec<_>>())?;
+    live.expect(3, "block", "unknown", &OPERATORS.iter().map(|operator| operator.expected).collect::<Vec<_>>())?;
     ensure!(live.finding("longhorn-volumes")?["outlook"]["waitEnds"].is_string(), "no end of the wait:\n{}", live.text);
-    let saved = dump::by_the_guide(cluster, &cluster.kubeconfig_path(), arguments).await?;
+    let saved = dump::check_guide_dump(cluster, &cluster.kubeconfig_path(), arguments).await?;
     dump::compare(&live.report, &saved.report)?;
     for _ in OPERATORS {}
     Ok(())
 }
 
 /// The gate stops, names the source, and says that waiting does not help.
-fn forbidden(answer: &Answer, operator: &Operator) -> Result<()> {
-    let finding = answer.finding(operator.wanted.gate)?;
+fn forbidden(output: &CheckOutput, operator: &Operator) -> Result<()> {
+    let finding = output.finding(operator.expected.gate)?;
     let shown = json!({ "object": operator.spec()?.id, "field": "read", "value": "forbidden", "wanted": "an answer" });
     // Flux has two groups: what is wrong in the other one still blocks.
-    let status = if operator.wanted.gate == "gitops" { "block" } else { "unknown" };
+    let status = if operator.expected.gate == "gitops" { "block" } else { "unknown" };
     let named = finding["evidence"].as_array().is_some_and(|evidence| evidence.contains(&shown));
     ensure!(
         named && finding["status"] == status && finding["outlook"]["heals"] == "no",

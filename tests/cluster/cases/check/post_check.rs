@@ -15,14 +15,14 @@ use crate::harness::{Cluster, wait};
 
 pub fn cases() -> Vec<Case> {
     vec![
-        case("post_check::whole", whole),
+        case("post_check::whole", healthy),
         case("post_check::cut_tunnel", cut_tunnel),
         case("post_check::api_server_killed", api_server_killed),
-        case("post_check::heals_while_it_waits", heals),
+        case("post_check::heals_while_it_waits", recovers),
     ]
 }
 
-async fn ask(cluster: &Cluster, arguments: &[&str]) -> Result<Run> {
+async fn run_maint(cluster: &Cluster, arguments: &[&str]) -> Result<Run> {
     maint(cluster, &cluster.kubeconfig_path(), arguments).await
 }
 
@@ -32,12 +32,12 @@ fn line<'a>(report: &'a Value, id: &str) -> Result<&'a Value> {
 }
 
 /// Green, by every rendering, and nothing is written.
-async fn whole(cluster: Arc<Cluster>) -> Result<()> {
+async fn healthy(cluster: Arc<Cluster>) -> Result<()> {
     let mark = cluster.audit_mark();
-    let run = ask(&cluster, &["post-check", "--settle", "3s", "--timeout", "50s"]).await?;
+    let run = run_maint(&cluster, &["post-check", "--settle", "3s", "--timeout", "50s"]).await?;
     ensure!(run.exit == 0 && run.stdout.starts_with("CLEAR "), "{run:?}");
     ensure!(run.stderr.contains("all is whole, and must stay so for 3 s"), "it says what it waits for: {}", run.stderr);
-    let run = ask(&cluster, &["post-check", "--timeout", "0s", "-o", "json"]).await?;
+    let run = run_maint(&cluster, &["post-check", "--timeout", "0s", "-o", "json"]).await?;
     let report: Value = serde_json::from_str(&run.stdout)?;
     ensure!(run.exit == 0 && report["verdict"] == "clear" && run.stderr.is_empty(), "{run:?}");
     let paths = line(&report, "kubelet-reachability")?["message"].as_str().unwrap_or_default().to_owned();
@@ -51,33 +51,33 @@ async fn whole(cluster: Arc<Cluster>) -> Result<()> {
 
 /// Each way to cut one pair, live connections dropped or kept, names exactly that pair.
 async fn cut_tunnel(cluster: Arc<Cluster>) -> Result<()> {
-    for (number, node, way) in [(1, "worker2", Tunnel::Cut), (3, "worker1", Tunnel::CutKeepingLive)] {
-        cluster.cut(number, node, way)?;
-        let told = named(&cluster, number, node).await;
-        cluster.mend(number, node)?;
-        told?;
+    for (number, node, mode) in [(1, "worker2", Tunnel::Cut), (3, "worker1", Tunnel::CutKeepingLive)] {
+        cluster.cut(number, node, mode)?;
+        let result = expect_broken_path(&cluster, number, node).await;
+        cluster.restore_tunnel(number, node)?;
+        result?;
     }
-    let run = ask(&cluster, &["matrix", "--sweeps", "3", "--every", "1s"]).await?;
+    let run = run_maint(&cluster, &["matrix", "--sweeps", "3", "--every", "1s"]).await?;
     ensure!(run.exit == 0 && run.stdout.contains(", 3 sweeps, fresh connections, "), "healed: {run:?}");
     Ok(())
 }
 
-async fn named(cluster: &Cluster, number: usize, node: &str) -> Result<()> {
+async fn expect_broken_path(cluster: &Cluster, number: usize, node: &str) -> Result<()> {
     let sentence = format!("API server worker{number} has no session to {node}'s agent");
-    let run = ask(cluster, &["post-check", "--timeout", "0s"]).await?;
+    let run = run_maint(cluster, &["post-check", "--timeout", "0s"]).await?;
     ensure!(run.exit == 3, "{run:?}");
     ensure!(run.stdout.starts_with("BLOCKED by kubelet-reachability (KubeletUnreachable)"), "{}", run.stdout);
     ensure!(run.stdout.contains(&sentence) && run.stdout.contains("every other pair works"), "{}", run.stdout);
     ensure!(run.stdout.contains("maint will not do it"), "{}", run.stdout);
-    let run = ask(cluster, &["matrix", "--sweeps", "2", "--every", "1s", "-o", "json"]).await?;
+    let run = run_maint(cluster, &["matrix", "--sweeps", "2", "--every", "1s", "-o", "json"]).await?;
     let report: Value = serde_json::from_str(&run.stdout)?;
     let pair = &report["suspects"][0]["pairs"];
-    let wanted = serde_json::json!([{ "server": format!("worker{number}"), "node": node }]);
-    ensure!(run.exit == 3 && report["shape"] == "pair" && *pair == wanted, "exit {}: {report}", run.exit);
+    let expected = serde_json::json!([{ "server": format!("worker{number}"), "node": node }]);
+    ensure!(run.exit == 3 && report["shape"] == "pair" && *pair == expected, "exit {}: {report}", run.exit);
     // Of another node, neither its row nor its column has the pair.
     let other =
         (1..=NODES).map(|i| format!("worker{i}")).find(|name| *name != format!("worker{number}") && name != node);
-    let run = ask(cluster, &["matrix", "--node", &other.context("a third node")?]).await?;
+    let run = run_maint(cluster, &["matrix", "--node", &other.context("a third node")?]).await?;
     ensure!(run.exit == 0 && run.stdout.starts_with("WHOLE 5 of 5"), "{run:?}");
     Ok(())
 }
@@ -85,7 +85,7 @@ async fn named(cluster: &Cluster, number: usize, node: &str) -> Result<()> {
 /// A dead API server never makes the matrix green, and is named for itself.
 async fn api_server_killed(cluster: Arc<Cluster>) -> Result<()> {
     cluster.stop_apiserver(3, Stop::Kill).await?;
-    let run = ask(&cluster, &["post-check", "--timeout", "0s"]).await;
+    let run = run_maint(&cluster, &["post-check", "--timeout", "0s"]).await;
     cluster.start_apiserver(3)?;
     cluster.wait_servers().await?;
     let run = run?;
@@ -95,10 +95,10 @@ async fn api_server_killed(cluster: Arc<Cluster>) -> Result<()> {
 }
 
 /// It waits, says for what, and ends green when the pair is mended.
-async fn heals(cluster: Arc<Cluster>) -> Result<()> {
+async fn recovers(cluster: Arc<Cluster>) -> Result<()> {
     cluster.cut(2, "worker3", Tunnel::Cut)?;
     let mark = cluster.audit_mark();
-    let mending = async {
+    let restoring = async {
         // Mended as soon as maint has seen it.
         let seen = wait::until(wait::SHORT, "maint's dial of the cut pair", || async {
             let log = cluster.audit_since(&mark)?.by("maint/");
@@ -108,11 +108,11 @@ async fn heals(cluster: Arc<Cluster>) -> Result<()> {
             };
             Ok(log.0.iter().any(dialled).then_some(()))
         });
-        seen.await.and(cluster.mend(2, "worker3"))
+        seen.await.and(cluster.restore_tunnel(2, "worker3"))
     };
     let arguments = ["post-check", "--settle", "2s", "--timeout", "50s"];
-    let (run, mended) = tokio::join!(ask(&cluster, &arguments), mending);
-    mended?;
+    let (run, restored) = tokio::join!(run_maint(&cluster, &arguments), restoring);
+    restored?;
     let run = run?;
     ensure!(run.exit == 0 && run.stdout.starts_with("CLEAR "), "{run:?}");
     ensure!(run.stderr.contains("API server worker2 has no session to worker3's agent"), "{}", run.stderr);

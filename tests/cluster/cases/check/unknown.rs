@@ -9,9 +9,9 @@ use maint_core::facts::SOURCES;
 use serde_json::json;
 
 use super::super::{Case, case};
-use super::{Answer, check};
+use super::{CheckOutput, check};
 use crate::harness::client::Client;
-use crate::harness::garble::{Garble, Garbler};
+use crate::harness::fault_proxy::{FaultProxy, ListFault};
 use crate::harness::net::NODES;
 use crate::harness::objects::CASE_LABEL;
 use crate::harness::{Cluster, wait};
@@ -168,36 +168,36 @@ const ROWS: &[Row] = &[
 ];
 
 /// How the three lists are spoiled, and how the gates tell it.
-const GARBLES: &[(&str, Garble, &str)] = &[
-    ("check::lists_time_out", Garble::Hang, "timeout"),
-    ("check::lists_are_pages_for_people", Garble::Html, "server"),
-    ("check::lists_are_of_another_kind", Garble::OtherKind, "server"),
-    ("check::lists_are_cut_off", Garble::Cut, "transport"),
-    ("check::lists_are_errors", Garble::Error, "server"),
+const GARBLES: &[(&str, ListFault, &str)] = &[
+    ("check::lists_time_out", ListFault::Hang, "timeout"),
+    ("check::lists_are_pages_for_people", ListFault::Html, "server"),
+    ("check::lists_are_of_another_kind", ListFault::OtherKind, "server"),
+    ("check::lists_are_cut_off", ListFault::Truncated, "transport"),
+    ("check::lists_are_errors", ListFault::Error, "server"),
 ];
 
 pub fn cases() -> Vec<Case> {
     let forbidden = ROWS.iter().map(|row| case(row.name, |cluster| forbidden(cluster, row)));
     let garbled = GARBLES.iter().map(|(name, how, value)| case(name, |cluster| garbled(cluster, *how, value)));
-    let others = [case("check::probes_forbidden", probes_forbidden), case("check::objects_are_odd", odd_objects)];
+    let others = [case("check::probes_forbidden", probes_forbidden), case("check::objects_are_odd", malformed_objects)];
     forbidden.chain(garbled).chain(others).collect()
 }
 
 /// The source cannot be read in this way, and exactly these gates cannot be judged.
-fn expect_unread(answer: &Answer, row: &Row, value: &str) -> Result<()> {
-    answer.stops(4, "block")?;
-    ensure!(answer.gates("unknown") == row.gates, "unknown: {:?}, wanted {:?}", answer.gates("unknown"), row.gates);
+fn expect_unread(output: &CheckOutput, row: &Row, value: &str) -> Result<()> {
+    output.expect_exit(4, "block")?;
+    ensure!(output.gates("unknown") == row.gates, "unknown: {:?}, wanted {:?}", output.gates("unknown"), row.gates);
     for gate in row.gates {
-        let finding = answer.finding(gate)?;
+        let finding = output.finding(gate)?;
         // Which API servers there should be is itself told by lists.
-        let told = [row.source, "api-servers", "matrix", "static-pods"].iter().any(|source| {
+        let reported = [row.source, "api-servers", "matrix", "static-pods"].iter().any(|source| {
             let shown = json!({ "object": source, "field": "read", "value": value, "wanted": "an answer" });
             finding["evidence"].as_array().is_some_and(|evidence| evidence.contains(&shown))
         });
-        ensure!(finding["reason"] == "ObservationFailed" && told, "{gate}: {finding}");
+        ensure!(finding["reason"] == "ObservationFailed" && reported, "{gate}: {finding}");
     }
-    let told = format!("ObservationFailed: {} could not be read ({value}): ", row.source);
-    ensure!(answer.text.contains(&told), "people are not told `{told}`:\n{}", answer.text);
+    let reported = format!("ObservationFailed: {} could not be read ({value}): ", row.source);
+    ensure!(output.text.contains(&reported), "people are not told `{reported}`:\n{}", output.text);
     Ok(())
 }
 
@@ -254,39 +254,39 @@ async fn forbidden(cluster: Arc<Cluster>, row: &'static Row) -> Result<()> {
 
 async fn probes_forbidden(cluster: Arc<Cluster>) -> Result<()> {
     let kubeconfig = account_without(&cluster, "", "nodes/proxy").await?;
-    let answer = check(&cluster, &kubeconfig, &["worker2"]).await?;
-    answer.stops(4, "block")?;
-    ensure!(answer.gates("unknown") == ["kubelet-reachability"], "{}", answer.text);
-    let finding = answer.finding("kubelet-reachability")?;
+    let output = check(&cluster, &kubeconfig, &["worker2"]).await?;
+    output.expect_exit(4, "block")?;
+    ensure!(output.gates("unknown") == ["kubelet-reachability"], "{}", output.text);
+    let finding = output.finding("kubelet-reachability")?;
     ensure!(finding["reason"] == "KubeletPathUnknown", "{finding}");
-    ensure!(answer.text.contains("nodes/proxy"), "the right is not named:\n{}", answer.text);
+    ensure!(output.text.contains("nodes/proxy"), "the right is not named:\n{}", output.text);
     Ok(())
 }
 
 /// All three at once, each through a proxy of its own: waiting for nothing takes as long as it takes.
-async fn garbled(cluster: Arc<Cluster>, how: Garble, value: &'static str) -> Result<()> {
+async fn garbled(cluster: Arc<Cluster>, how: ListFault, value: &'static str) -> Result<()> {
     let cluster = &cluster;
     try_join_all([&VOLUMES, &AUTOSCALERS, &SLICES].map(|row| async move {
-        let proxy = Garbler::start(cluster, row.resource, how).await?;
-        let answer = check(cluster, proxy.kubeconfig(), &["worker2"]).await?;
-        ensure!(proxy.spoiled() > 0, "nobody asked for {}", row.resource);
-        expect_unread(&answer, row, value).with_context(|| row.resource)
+        let proxy = FaultProxy::start(cluster, row.resource, how).await?;
+        let output = check(cluster, proxy.kubeconfig(), &["worker2"]).await?;
+        ensure!(proxy.injected() > 0, "nobody asked for {}", row.resource);
+        expect_unread(&output, row, value).with_context(|| row.resource)
     }))
     .await
     .map(drop)
 }
 
 /// One field of the first object has another type than it should: that object is named.
-async fn odd_objects(cluster: Arc<Cluster>) -> Result<()> {
+async fn malformed_objects(cluster: Arc<Cluster>) -> Result<()> {
     for (row, field, object) in [
         (&VOLUMES, "/status/robustness", "Volume longhorn-system/pvc-archive: status.robustness"),
         (&AUTOSCALERS, "/status/conditions", "HorizontalPodAutoscaler kube-system/coredns: status.conditions"),
         (&SLICES, "/endpoints", "EndpointSlice kube-system/kube-dns-"),
     ] {
-        let proxy = Garbler::start(&cluster, row.resource, Garble::OddObject(field)).await?;
-        let answer = check(&cluster, proxy.kubeconfig(), &["worker2"]).await?;
-        answer.stops(4, "block")?;
-        ensure!(answer.text.contains(object), "{object} is not named:\n{}", answer.text);
+        let proxy = FaultProxy::start(&cluster, row.resource, ListFault::WrongType(field)).await?;
+        let output = check(&cluster, proxy.kubeconfig(), &["worker2"]).await?;
+        output.expect_exit(4, "block")?;
+        ensure!(output.text.contains(object), "{object} is not named:\n{}", output.text);
     }
     Ok(())
 }

@@ -14,7 +14,7 @@ pub fn cases() -> Vec<Case> {
 }
 
 async fn one_clear_error(cluster: Arc<Cluster>) -> Result<()> {
-    let (admin, nobody) = (cluster.kubeconfig_path(), cluster.kubeconfig_of("nobody"));
+    let (admin, unprivileged) = (cluster.kubeconfig_path(), cluster.kubeconfig_of("nobody"));
     cluster.stop_apiserver(3, Stop::Kill).await?;
     let rows: &[(&str, &std::path::Path, &[&str], i32, &[&str])] = &[
         (
@@ -45,7 +45,13 @@ async fn one_clear_error(cluster: Arc<Cluster>) -> Result<()> {
             1,
             &["https://10.77.0.3:6443/ does not answer", "\n  what helps: "],
         ),
-        ("no rights, all nodes", &nobody, &["check"], 4, &["error: cannot tell which nodes there are (forbidden): "]),
+        (
+            "no rights, all nodes",
+            &unprivileged,
+            &["check"],
+            4,
+            &["error: cannot tell which nodes there are (forbidden): "],
+        ),
     ];
     for (row, kubeconfig, arguments, exit, parts) in rows {
         let run = maint(&cluster, kubeconfig, arguments).await?;
@@ -58,7 +64,7 @@ async fn one_clear_error(cluster: Arc<Cluster>) -> Result<()> {
     // Another server of the same cluster can be asked, and it is told that one is down.
     let run = maint(&cluster, &admin, &["matrix"]).await?;
     ensure!(run.exit == 3 && run.stdout.contains("worker3"), "{run:?}");
-    let run = maint(&cluster, &nobody, &["matrix"]).await?;
+    let run = maint(&cluster, &unprivileged, &["matrix"]).await?;
     ensure!(run.exit == 4, "without rights nothing is whole, and nothing is broken: {run:?}");
     Ok(())
 }

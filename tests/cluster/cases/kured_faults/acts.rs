@@ -5,13 +5,13 @@ use std::sync::Arc;
 use anyhow::{Context as _, Result, ensure};
 use serde_json::{Value, json};
 
-use super::super::kured_partner::{ASKED, AUTO, Partners, acquired, lock_of};
+use super::super::kured_partner::{AUTO, Partners, QUERIED, acquired, lock_of};
 use super::super::run::{RUN, cordon_changes};
-use super::{NODE, SHORT, begin, installed, wishing};
+use super::{NODE, SHORT, installed, start_partners, start_with_request};
 use crate::harness::control_plane::Stop;
 use crate::harness::kured::NAMESPACE;
-use crate::harness::maint::{Maint, REPLICAS, story};
-use crate::harness::service::Way;
+use crate::harness::maint::{Maint, REPLICAS, describe_run};
+use crate::harness::service::Route;
 use crate::harness::{Cluster, wait};
 
 /// A pod that no budget lets go comes to the cordoned node between go and lock: kured gives its drain up.
@@ -22,8 +22,8 @@ pub async fn drain_fails(cluster: Arc<Cluster>) -> Result<()> {
         "spec": { "minAvailable": 1, "selector": { "matchLabels": { "app": "stays" } } } });
     client.create("/apis/policy/v1/namespaces/case-partner/poddisruptionbudgets", &budget).await?;
     let mut partners = installed(&cluster, &[("--drain-timeout=12s", "--drain-timeout=5s")]).await?;
-    let name = begin(&mut partners, Way::KeepsGo).await?;
-    partners.wait_kept(NODE, &name).await?;
+    let name = start_partners(&mut partners, Route::WithholdGo).await?;
+    partners.wait_withheld(NODE, &name).await?;
     // The leader shall not see the pod before kured does.
     let (leader, _) = partners.maint.leader().await?.context("nobody leads")?;
     partners.maint.freeze(&leader, true);
@@ -35,11 +35,11 @@ pub async fn drain_fails(cluster: Arc<Cluster>) -> Result<()> {
         Ok((client.get(&format!("{pods}/stays")).await?["status"]["phase"] == "Running").then_some(()))
     })
     .await?;
-    partners.service.set(NODE, Way::Open)?;
+    partners.service.set(NODE, Route::Forward)?;
     partners.wait_locks(NODE, &name, 1).await?;
     partners.maint.freeze(&leader, false);
     let record = partners.wait_end(&name, "Failed", "KuredDrainFailed").await?;
-    ensure!(story(&record).contains("kured's drain failed"), "{}", story(&record));
+    ensure!(describe_run(&record).contains("kured's drain failed"), "{}", describe_run(&record));
     let refused = partners.log()?.evictions().into_iter().filter(|entry| entry.code == 429).count();
     ensure!(refused > 0, "the budget refused nothing");
     partners.ensure_safe(&[]).await
@@ -49,13 +49,13 @@ pub async fn drain_fails(cluster: Arc<Cluster>) -> Result<()> {
 pub async fn reboot_fails(cluster: Arc<Cluster>) -> Result<()> {
     let mut partners = installed(&cluster, &[]).await?;
     partners.kureds.break_reboot(NODE)?;
-    let name = begin(&mut partners, Way::Open).await?;
+    let name = start_partners(&mut partners, Route::Forward).await?;
     partners.wait_locks(NODE, &name, 2).await?;
     let record = partners.wait_end(&name, "Failed", "KuredDrainFailed").await?;
-    let told = story(&record);
-    ensure!(told.contains("one more grant") && told.contains("for the second time"), "{told}");
+    let output = describe_run(&record);
+    ensure!(output.contains("one more grant") && output.contains("for the second time"), "{output}");
     let log = partners.log()?;
-    ensure!(acquired(&log, NODE).len() == 2, "{} locks: {told}", acquired(&log, NODE).len());
+    ensure!(acquired(&log, NODE).len() == 2, "{} locks: {output}", acquired(&log, NODE).len());
     partners.ensure_safe(&[]).await
 }
 
@@ -63,16 +63,16 @@ pub async fn reboot_fails(cluster: Arc<Cluster>) -> Result<()> {
 /// up without a reboot, the node stays cordoned, and a second grant brings the reboot.
 pub async fn killed_with_the_lock(cluster: Arc<Cluster>) -> Result<()> {
     let mut partners = installed(&cluster, &[]).await?;
-    partners.kureds.lose_reboot(NODE)?;
-    let name = begin(&mut partners, Way::Open).await?;
+    partners.kureds.ignore_reboot(NODE)?;
+    let name = start_partners(&mut partners, Route::Forward).await?;
     partners.wait_locks(NODE, &name, 1).await?;
     partners.wait_logged(NODE, "Waiting for reboot", 1).await?;
-    partners.kureds.mend_reboot(NODE)?;
+    partners.kureds.restore_reboot(NODE)?;
     partners.kureds.kill(NODE)?;
     let record = partners.wait_end(&name, "Succeeded", "Proven").await?;
-    ensure!(story(&record).contains("one more grant"), "{}", story(&record));
+    ensure!(describe_run(&record).contains("one more grant"), "{}", describe_run(&record));
     let log = partners.log()?;
-    ensure!(acquired(&log, NODE).len() == 2, "{} locks: {}", acquired(&log, NODE).len(), story(&record));
+    ensure!(acquired(&log, NODE).len() == 2, "{} locks: {}", acquired(&log, NODE).len(), describe_run(&record));
     ensure!(cordon_changes(&log, NODE) == (1, 1), "{:?}", cordon_changes(&log, NODE));
     partners.ensure_safe(&[NODE]).await
 }
@@ -82,24 +82,27 @@ pub async fn killed_with_the_lock(cluster: Arc<Cluster>) -> Result<()> {
 pub async fn api_server_stops(cluster: Arc<Cluster>) -> Result<()> {
     let mut partners = installed(&cluster, &[]).await?;
     partners.write_lock(Some(&lock_of("worker3"))).await?;
-    let name = begin(&mut partners, Way::KeepsGo).await?;
-    let lives = partners.kureds.lives(NODE)?;
+    let name = start_partners(&mut partners, Route::WithholdGo).await?;
+    let lives = partners.kureds.start_count(NODE)?;
     cluster.stop_apiserver(2, Stop::Term).await?;
-    wait::until(ASKED, "another kured", || async { Ok((partners.kureds.lives(NODE)? > lives).then_some(())) }).await?;
+    wait::until(QUERIED, "another kured", || async { Ok((partners.kureds.start_count(NODE)? > lives).then_some(())) })
+        .await?;
     ensure!(partners.kureds.log(NODE)?.contains("connection refused"), "{}", partners.kureds.log(NODE)?);
     cluster.start_apiserver(2)?;
     cluster.wait_servers().await?;
     partners.write_lock(None).await?;
-    partners.wait_kept(NODE, &name).await?;
+    partners.wait_withheld(NODE, &name).await?;
     cluster.stop_apiserver(2, Stop::Term).await?;
     let stopped = cluster.audit_mark();
-    partners.service.set(NODE, Way::Open)?;
-    wait::until(wait::SHORT, "the go to be heard", || async { Ok((partners.service.kept(NODE)? == 0).then_some(())) })
-        .await?;
+    partners.service.set(NODE, Route::Forward)?;
+    wait::until(wait::SHORT, "the go to be heard", || async {
+        Ok((partners.service.withheld(NODE)? == 0).then_some(()))
+    })
+    .await?;
     cluster.start_apiserver(2)?;
     partners.wait_end(&name, "Succeeded", "Proven").await?;
-    let (log, told) = (partners.log()?, partners.service.told());
-    let (locks, last) = (acquired(&log, NODE), told.iter().rfind(|one| one.node == NODE && one.is_go()));
+    let (log, output) = (partners.log()?, partners.service.responses());
+    let (locks, last) = (acquired(&log, NODE), output.iter().rfind(|one| one.node == NODE && one.is_go()));
     let last = last.context("no go")?;
     ensure!(locks.len() == 1 && last.at < stopped && stopped < locks[0].time, "{last:?} {stopped} {locks:?}");
     partners.ensure_once(NODE)?;
@@ -112,28 +115,28 @@ pub async fn once_an_hour(cluster: Arc<Cluster>) -> Result<()> {
     let maint = Maint::install_with(&cluster, &SHORT, AUTO).await?;
     let hourly = [("--period=3s", "--period=1h")];
     let mut partners = Partners::install_with(&cluster, maint, &hourly, &["--period=5s"]).await?;
-    let name = begin(&mut partners, Way::Open).await?;
+    let name = start_partners(&mut partners, Route::Forward).await?;
     partners.wait_logged(NODE, "waits: kured KuredPeriodTooLong", 1).await?;
-    let told = partners.maint.verb(1, &["check", NODE], 3).await?;
-    ensure!(told.contains("KuredPeriodTooLong") && told.contains("asks every 1h only"), "{told}");
+    let output = partners.maint.cli(1, &["check", NODE], 3).await?;
+    ensure!(output.contains("KuredPeriodTooLong") && output.contains("asks every 1h only"), "{output}");
     ensure!(partners.log()?.cordons(NODE).is_empty(), "cordoned");
     for replica in REPLICAS {
         partners.maint.stop(replica);
     }
     partners.maint.set_run("handover_timeout_seconds", 3 * 3600, AUTO)?;
     // From the cordon on it asks nothing, for most of an hour.
-    partners.service.set(NODE, Way::Hangs)?;
+    partners.service.set(NODE, Route::Hang)?;
     partners.start_maint().await?;
     let says = |text: &'static str| {
         move |record: &Value| record["status"]["message"].as_str().is_some_and(|message| message.contains(text))
     };
     let waits = says("waits for kured's question; it looks every 3600 s");
-    partners.maint.wait_record(&name, "the wait", RUN, waits).await?;
-    partners.service.set(NODE, Way::KeepsGo)?;
+    partners.maint.wait_run(&name, "the wait", RUN, waits).await?;
+    partners.service.set(NODE, Route::WithholdGo)?;
     let granted = says("granted: kured acts at its next look, at most 3600 s away");
-    partners.maint.wait_record(&name, "the grant", RUN, granted).await?;
-    partners.wait_kept(NODE, &name).await?;
-    partners.service.set(NODE, Way::Open)?;
+    partners.maint.wait_run(&name, "the grant", RUN, granted).await?;
+    partners.wait_withheld(NODE, &name).await?;
+    partners.service.set(NODE, Route::Forward)?;
     partners.wait_end(&name, "Succeeded", "Proven").await?;
     partners.ensure_safe(&[NODE]).await
 }
@@ -141,11 +144,11 @@ pub async fn once_an_hour(cluster: Arc<Cluster>) -> Result<()> {
 /// A pod of kured that is not Ready is told. Then its process goes after the cordon, and nobody starts it anew: it asks no
 /// more, and everything is put back.
 pub async fn gone(cluster: Arc<Cluster>) -> Result<()> {
-    let (partners, name) = wishing(&cluster, Way::Open).await?;
+    let (partners, name) = start_with_request(&cluster, Route::Forward).await?;
     partners.maint.wait_phase(&name, "Draining", RUN).await?;
-    partners.kureds.leave_alone(NODE, true)?;
+    partners.kureds.set_suspended(NODE, true)?;
     let record = partners.wait_end(&name, "Failed", "ActionNotStarted").await?;
-    ensure!(story(&record).contains("kured did not ask within 30 s"), "{}", story(&record));
+    ensure!(describe_run(&record).contains("kured did not ask within 30 s"), "{}", describe_run(&record));
     ensure!(cordon_changes(&partners.log()?, NODE) == (1, 1), "{:?}", cordon_changes(&partners.log()?, NODE));
     let client = cluster.any_client().await?;
     let pods = client.list(&format!("/api/v1/namespaces/{NAMESPACE}/pods?labelSelector=name%3Dkured")).await?;
@@ -154,8 +157,8 @@ pub async fn gone(cluster: Arc<Cluster>) -> Result<()> {
     let unready = json!({ "metadata": { "annotations": { "test/ready": "false" } } });
     client.merge(&format!("/api/v1/namespaces/{NAMESPACE}/pods/{pod}"), &unready).await?;
     wait::until(wait::SHORT, "KuredPodNotReady", || async {
-        let told = partners.maint.verb(1, &["check", NODE], 3).await?;
-        ensure!(told.contains("KuredPodNotReady"), "{told}");
+        let output = partners.maint.cli(1, &["check", NODE], 3).await?;
+        ensure!(output.contains("KuredPodNotReady"), "{output}");
         Ok(Some(()))
     })
     .await?;

@@ -19,7 +19,8 @@ const STATUS_EVERY: u32 = 3;
 pub(super) async fn heartbeat(shared: Arc<Shared>, boot_id: String) {
     let mut round = 0;
     loop {
-        let result = if round % STATUS_EVERY == 0 { full(&shared, &boot_id).await } else { renew(&shared).await };
+        let result =
+            if round % STATUS_EVERY == 0 { update_status(&shared, &boot_id).await } else { renew(&shared).await };
         match result {
             Ok(()) => {
                 round += 1;
@@ -31,22 +32,22 @@ pub(super) async fn heartbeat(shared: Arc<Shared>, boot_id: String) {
     }
 }
 
-async fn full(shared: &Shared, boot_id: &str) -> Result<()> {
+async fn update_status(shared: &Shared, boot_id: &str) -> Result<()> {
     let path = format!("/api/v1/nodes/{}", shared.name);
-    let mut answer = shared.request(Method::GET, &path, "application/json", None).await?;
-    if answer.status == StatusCode::NOT_FOUND {
+    let mut response = shared.request(Method::GET, &path, "application/json", None).await?;
+    if response.status == StatusCode::NOT_FOUND {
         let labels = json!({ "kubernetes.io/hostname": shared.name, "kubernetes.io/os": "linux", "kubernetes.io/arch": "amd64",
             "node.kubernetes.io/instance-type": "k3s" });
         let node = json!({ "apiVersion": "v1", "kind": "Node", "metadata": { "name": shared.name, "labels": labels } });
-        answer = shared.request(Method::POST, "/api/v1/nodes", "application/json", Some(&node)).await?;
+        response = shared.request(Method::POST, "/api/v1/nodes", "application/json", Some(&node)).await?;
     }
-    if !answer.status.is_success() {
-        bail!("node {}: {}", shared.name, answer.message());
+    if !response.status.is_success() {
+        bail!("node {}: {}", shared.name, response.message());
     }
-    let status = status(shared, boot_id, &answer.json()?);
-    let answer = shared.patch(Patch::Strategic, &format!("{path}/status"), &json!({ "status": status })).await?;
-    if !answer.status.is_success() {
-        bail!("status of {}: {}", shared.name, answer.message());
+    let status = status(shared, boot_id, &response.json()?);
+    let response = shared.patch(Patch::Strategic, &format!("{path}/status"), &json!({ "status": status })).await?;
+    if !response.status.is_success() {
+        bail!("status of {}: {}", shared.name, response.message());
     }
     renew(shared).await
 }
@@ -55,16 +56,16 @@ fn status(shared: &Shared, boot_id: &str, node: &Value) -> Value {
     let now = now();
     let old = node["status"]["conditions"].as_array().cloned().unwrap_or_default();
     let mut conditions = Vec::new();
-    for (kind, wanted, reason) in [
+    for (kind, desired, reason) in [
         ("MemoryPressure", false, "KubeletHasSufficientMemory"),
         ("DiskPressure", false, "KubeletHasNoDiskPressure"),
         ("PIDPressure", false, "KubeletHasSufficientPID"),
         ("Ready", true, "KubeletReady"),
     ] {
         // The transition time moves only with the status: a short reboot leaves no trace in it.
-        let before = old.iter().find(|c| c["type"] == kind && c["status"] == if wanted { "True" } else { "False" });
+        let before = old.iter().find(|c| c["type"] == kind && c["status"] == if desired { "True" } else { "False" });
         let since = before.and_then(|c| c["lastTransitionTime"].as_str()).unwrap_or(&now);
-        let mut entry = condition(kind, wanted, since);
+        let mut entry = condition(kind, desired, since);
         entry["reason"] = reason.into();
         entry["message"] = "kubelet double".into();
         entry["lastHeartbeatTime"] = now.as_str().into();
@@ -89,12 +90,12 @@ fn status(shared: &Shared, boot_id: &str, node: &Value) -> Value {
 async fn renew(shared: &Shared) -> Result<()> {
     let spec = json!({ "holderIdentity": shared.name, "leaseDurationSeconds": 40, "renewTime": now_micros() });
     let leases = "/apis/coordination.k8s.io/v1/namespaces/kube-node-lease/leases";
-    let answer = shared.patch(Patch::Merge, &format!("{leases}/{}", shared.name), &json!({ "spec": spec })).await?;
-    if answer.status == StatusCode::NOT_FOUND {
+    let response = shared.patch(Patch::Merge, &format!("{leases}/{}", shared.name), &json!({ "spec": spec })).await?;
+    if response.status == StatusCode::NOT_FOUND {
         let lease = json!({ "apiVersion": "coordination.k8s.io/v1", "kind": "Lease", "metadata": { "name": shared.name }, "spec": spec });
         shared.request(Method::POST, leases, "application/json", Some(&lease)).await?;
-    } else if !answer.status.is_success() {
-        bail!("lease of {}: {}", shared.name, answer.message());
+    } else if !response.status.is_success() {
+        bail!("lease of {}: {}", shared.name, response.message());
     }
     Ok(())
 }

@@ -94,7 +94,7 @@ fn handle(shared: &Arc<Shared>, pod: Value, restarted: bool, known: &mut Known, 
         tasks.spawn(async move { start(&shared, pod, restarted).await });
     } else if phase == "Running" && annotation(&pod, "test/finish") == Some("true") {
         tasks.spawn(async move { succeed(&shared, &pod).await });
-    } else if phase == "Running" && is_ready(&pod) != wanted_ready(&pod) {
+    } else if phase == "Running" && is_ready(&pod) != should_be_ready(&pod) {
         // The node was declared unreachable and its pods unready, or the annotation changed.
         tasks.spawn(async move { write_running(&shared, &pod, 0).await });
     }
@@ -102,7 +102,7 @@ fn handle(shared: &Arc<Shared>, pod: Value, restarted: bool, known: &mut Known, 
 
 async fn start(shared: &Shared, pod: Value, restarted: bool) {
     let uid = text(&pod["metadata"]["uid"]);
-    if shared.has_acted(uid) || pod["metadata"]["labels"]["maint.dev/action"] == "preflight" {
+    if shared.has_rebooted(uid) || pod["metadata"]["labels"]["maint.dev/action"] == "preflight" {
         return succeed(shared, &pod).await;
     }
     let running = text(&pod["status"]["phase"]) == "Running";
@@ -112,7 +112,7 @@ async fn start(shared: &Shared, pod: Value, restarted: bool) {
     write_running(shared, &pod, u64::from(running && restarted)).await;
     if is_action(&pod) {
         tokio::time::sleep(Duration::from_secs(1)).await;
-        if shared.acts(uid) {
+        if shared.mark_rebooted(uid) {
             let seconds = seconds(&pod, "test/reboot-seconds", 8.0).as_secs();
             shared.reboots.send(RebootRequest { node: shared.index, seconds }).ok();
         }
@@ -132,7 +132,7 @@ async fn write_running(shared: &Shared, pod: &Value, restarts: u64) {
         None if host_network => shared.address(),
         None => shared.new_pod_ip(),
     };
-    let ready = wanted_ready(pod);
+    let ready = should_be_ready(pod);
     let containers: Vec<_> = entries(&pod["spec"]["containers"])
         .map(|container| {
             let before = entries(&status["containerStatuses"]).find(|old| old["name"] == container["name"]);
@@ -145,11 +145,11 @@ async fn write_running(shared: &Shared, pod: &Value, restarts: u64) {
     let conditions: Vec<_> = ["Initialized", "PodReadyToStartContainers", "PodScheduled", "ContainersReady", "Ready"]
         .iter()
         .map(|kind| {
-            let wanted = ready || !matches!(*kind, "ContainersReady" | "Ready");
+            let desired = ready || !matches!(*kind, "ContainersReady" | "Ready");
             let since = entries(&status["conditions"])
-                .find(|old| old["type"] == *kind && (old["status"] == "True") == wanted)
+                .find(|old| old["type"] == *kind && (old["status"] == "True") == desired)
                 .and_then(|old| old["lastTransitionTime"].as_str());
-            condition(kind, wanted, since.unwrap_or(&now))
+            condition(kind, desired, since.unwrap_or(&now))
         })
         .collect();
     let body = json!({ "status": {
@@ -200,7 +200,7 @@ async fn end(shared: &Shared, pod: &Value) {
     loop {
         // 404 and 409 (another pod by now) are as good as 200.
         match shared.request(Method::DELETE, &path(pod), "application/json", Some(&options)).await {
-            Ok(answer) if answer.status.is_success() || matches!(answer.status.as_u16(), 404 | 409) => return,
+            Ok(response) if response.status.is_success() || matches!(response.status.as_u16(), 404 | 409) => return,
             _ => tokio::time::sleep(Duration::from_millis(500)).await,
         }
     }
@@ -211,9 +211,9 @@ async fn write(shared: &Shared, pod: &Value, body: &Value) {
     let path = format!("{}/status", path(pod));
     loop {
         match shared.patch(Patch::Strategic, &path, body).await {
-            Ok(answer) if answer.status.is_success() || answer.status.as_u16() == 404 => return,
-            Ok(answer) if answer.status.as_u16() == 422 => {
-                eprintln!("cluster: kubelet {}: {path}: {}", shared.index, answer.message());
+            Ok(response) if response.status.is_success() || response.status.as_u16() == 404 => return,
+            Ok(response) if response.status.as_u16() == 422 => {
+                eprintln!("cluster: kubelet {}: {path}: {}", shared.index, response.message());
                 return;
             }
             _ => tokio::time::sleep(Duration::from_millis(500)).await,
@@ -233,7 +233,7 @@ fn is_ready(pod: &Value) -> bool {
     entries(&pod["status"]["conditions"]).any(|condition| condition["type"] == "Ready" && condition["status"] == "True")
 }
 
-fn wanted_ready(pod: &Value) -> bool {
+fn should_be_ready(pod: &Value) -> bool {
     annotation(pod, "test/ready") != Some("false")
 }
 

@@ -68,13 +68,13 @@ async fn connection(stream: TcpStream, shared: Arc<Shared>) {
     let Ok(stream) = TlsAcceptor::from(shared.tls.clone()).accept(stream).await else { return };
     let service = service_fn(|request| {
         let shared = shared.clone();
-        async move { Ok::<_, Infallible>(answer(&request, &shared)) }
+        async move { Ok::<_, Infallible>(respond(&request, &shared)) }
     });
     hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok();
 }
 
-fn answer(request: &Request<Incoming>, shared: &Shared) -> Response<Full<Bytes>> {
-    shared.asked.fetch_add(1, Ordering::Relaxed);
+fn respond(request: &Request<Incoming>, shared: &Shared) -> Response<Full<Bytes>> {
+    shared.requests.fetch_add(1, Ordering::Relaxed);
     let path = request.uri().path();
     let (status, kind, body) = if path == "/healthz" {
         if shared.healthy.load(Ordering::Relaxed) {

@@ -45,7 +45,7 @@ fn declared(members: &[&str]) -> Case {
 }
 
 #[test]
-fn members_are_found_from_whatever_the_cluster_shows() {
+fn discovers_members_on_each_distribution() {
     const KEPT: &str = "2 of 3 etcd voters are healthy without worker2";
     const LOST: &str = "1 of 2 etcd voters are healthy without worker2";
     const UNDECLARED: &str = "set etcd_members or external_datastore";
@@ -69,7 +69,7 @@ fn members_are_found_from_whatever_the_cluster_shows() {
         ("a misspelled node", declared(&["worker1", "wroker2"]), Unknown, "names wroker2"),
     ];
     for (row, case, status, text) in rows {
-        let finding = case.ask(&GATE);
+        let finding = case.evaluate(&GATE);
         assert!(
             finding.status == status && finding.message.contains(text),
             "{row}: {} {}",
@@ -82,5 +82,5 @@ fn members_are_found_from_whatever_the_cluster_shows() {
 #[test]
 fn the_targets_own_member_may_be_down_before_the_reboot_but_not_after_it() {
     let at = |moment| Case { moment, ..kubeadm(3, |world| crash(&mut world.of(ControlPlanePods)[1])).with_run() };
-    assert_eq!([Start, Verify].map(|moment| at(moment).ask(&GATE).status), [Pass, Block]);
+    assert_eq!([Start, Verify].map(|moment| at(moment).evaluate(&GATE).status), [Pass, Block]);
 }

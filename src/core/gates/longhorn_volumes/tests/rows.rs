@@ -1,24 +1,24 @@
 //! The rows.
 
-mod copies;
 mod degraded;
-mod fine;
+mod healthy;
 mod moments;
-mod work;
+mod operations;
+mod replicas;
 
 use super::*;
 
 /// All of them.
 pub(in super::super) fn all() -> Vec<Row> {
     [
-        fine::FINE_ROWS,
+        healthy::HEALTHY,
         degraded::DEGRADED,
-        work::WORK,
-        copies::LAST_COPY,
-        copies::DETACHED,
+        operations::OPERATIONS,
+        replicas::LAST_REPLICA,
+        replicas::DETACHED,
         moments::HANDOVER,
         moments::SETTLE,
-        fine::READING,
+        healthy::MALFORMED,
     ]
     .concat()
 }

@@ -6,7 +6,7 @@ use crate::facts::{FailureKind, Observation};
 type Change = fn(&mut Case);
 
 #[test]
-fn sources_that_do_not_answer() {
+fn handles_unavailable_sources() {
     const ROWS: &[(&str, Change, Status, Reason)] = &[
         (
             "not installed",
@@ -45,15 +45,15 @@ fn sources_that_do_not_answer() {
     for (name, change, status, reason) in ROWS {
         let mut case = World::new().case();
         change(&mut case);
-        let finding = case.ask(&GATE);
+        let finding = case.evaluate(&GATE);
         assert_eq!((finding.status, finding.reason), (*status, *reason), "{name}: {}", finding.message);
     }
 }
 
 #[test]
-fn blocks_win_over_what_could_not_be_read() {
-    type Bend = fn(&mut World);
-    const ROWS: &[(&str, Change, Bend, Reason)] = &[
+fn block_takes_precedence_over_unreadable_source() {
+    type Mutation = fn(&mut World);
+    const ROWS: &[(&str, Change, Mutation, Reason)] = &[
         ("replicas", |c| c.facts.longhorn_replicas = failed(c), |w| w.fail("pvc-a", "worker3", 9), DEGRADED_REASON),
         ("nodes", |c| c.facts.nodes = failed(c), |w| w.fail("pvc-a", "worker3", 9), DEGRADED_REASON),
         ("settings", |c| c.facts.longhorn_settings = failed(c), |w| w.fail("pvc-a", "worker3", 9), DEGRADED_REASON),
@@ -64,10 +64,10 @@ fn blocks_win_over_what_could_not_be_read() {
             Reason::LonghornLastReplicaOnTarget,
         ),
     ];
-    for (name, change, bend, reason) in ROWS {
-        let mut case = World::bent(*bend).case();
+    for (name, change, mutate, reason) in ROWS {
+        let mut case = World::mutated(*mutate).case();
         change(&mut case);
-        let finding = case.ask(&GATE);
+        let finding = case.evaluate(&GATE);
         assert_eq!((finding.status, finding.reason), (Status::Block, *reason), "{name}: {}", finding.message);
     }
 }

@@ -10,11 +10,11 @@ pub(crate) fn mutations(document: &Value) -> Vec<(String, Value)> {
     for pointer in pointers(document) {
         all.push((format!("{pointer} deleted"), without(document, &pointer)));
         let old = document.pointer(&pointer).expect("a value");
-        for (deed, new) in [("nulled", Value::Null), ("retyped", retyped(old))] {
+        for (description, new) in [("nulled", Value::Null), ("retyped", retyped(old))] {
             if new != *old {
                 let mut changed = document.clone();
                 *changed.pointer_mut(&pointer).expect("a value") = new;
-                all.push((format!("{pointer} {deed}"), changed));
+                all.push((format!("{pointer} {description}"), changed));
             }
         }
     }

@@ -76,7 +76,7 @@ fn exceed_quota(world: &mut World) {
 }
 
 #[test]
-fn a_workload_needs_the_ready_pods_that_it_had_or_wants() {
+fn requires_the_previous_or_desired_ready_count() {
     #[rustfmt::skip]
     let rows: [(&str, fn(&mut World), fn(&mut World), Option<&str>); 14] = [
         ("recovered", unchanged, unchanged, None),
@@ -95,7 +95,7 @@ fn a_workload_needs_the_ready_pods_that_it_had_or_wants() {
         ("a Job ends", |world| own_by(world, "Job", "import", "Never"), lose_one, None),
     ];
     for (row, before, after, problem) in rows {
-        let finding = settling(before, after).ask(&GATE);
+        let finding = settling(before, after).evaluate(&GATE);
         assert_eq!(finding.status, problem.map_or(Status::Pass, |_| Status::Block), "{row}: {}", finding.message);
         assert!(finding.message.contains(problem.unwrap_or("have recovered")), "{row}: {}", finding.message);
     }
@@ -106,21 +106,21 @@ fn an_unreadable_controller_is_not_a_deleted_one() {
     for replica_sets in [Observation::NotAsked, known(&[json!({})])] {
         let mut case = settling(unchanged, lose_one);
         case.facts.replica_sets = replica_sets;
-        assert_eq!(case.ask(&GATE).status, Status::Unknown);
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown);
     }
 }
 
 #[test]
-fn a_node_that_stays_cordoned_excuses_only_unschedulable_pods() {
+fn cordoned_node_tolerates_only_unschedulable_pods() {
     let rows: [(fn(&mut World), Status); 2] = [(leave_one_unscheduled, Status::Warn), (break_one, Status::Block)];
     for (after, status) in rows {
         let mut case = Case { moment: Moment::Verify, ..settling(unchanged, after) };
         case.run.as_mut().unwrap().was_unschedulable = true;
-        assert_eq!(case.ask(&GATE).status, status);
+        assert_eq!(case.evaluate(&GATE).status, status);
     }
 }
 
-fn beside_an_unsettled_run() -> Case {
+fn with_unsettled_run() -> Case {
     let mut world = World::healthy();
     for node in world.of(SourceId::Nodes) {
         node["metadata"]["labels"].take();
@@ -134,16 +134,16 @@ fn beside_an_unsettled_run() -> Case {
 }
 
 #[test]
-fn no_other_node_starts_whatever_the_limit() {
-    let mut case = beside_an_unsettled_run();
+fn unsettled_run_blocks_regardless_of_the_limit() {
+    let mut case = with_unsettled_run();
     case.settings.limits.max_unavailable = 3;
-    let finding = case.ask(&crate::gates::exclusive::GATE);
-    assert!(finding.stops() && finding.message.contains("has not recovered"), "{finding:?}");
+    let finding = case.evaluate(&crate::gates::exclusive::GATE);
+    assert!(finding.blocks() && finding.message.contains("has not recovered"), "{finding:?}");
 }
 
 #[test]
 fn a_large_cluster_is_listed_only_in_the_affected_namespaces() {
-    let mut case = beside_an_unsettled_run();
+    let mut case = with_unsettled_run();
     case.settings.workloads.capacity_max_nodes = 2;
     let selections = crate::gates::support::follow_up::selections(WorkloadPods, &case.facts, &case.settings);
     assert_eq!(selections, ["media", "shop"].map(|namespace| (namespace.to_owned(), String::new())));

@@ -9,18 +9,18 @@ use super::*;
 use crate::serve::{accept, routes};
 
 /// The question as kured was seen to send it.
-const QUESTION: &str = "POST /kured/worker2/api/v1/query HTTP/1.1\r\nHost: maint.maint.svc\r\n\
+const KURED_REQUEST: &str = "POST /kured/worker2/api/v1/query HTTP/1.1\r\nHost: maint.maint.svc\r\n\
     User-Agent: Go-http-client/1.1\r\nContent-Length: 36\r\nContent-Type: application/x-www-form-urlencoded\r\n\
     Accept-Encoding: gzip\r\n\r\nquery=ALERTS&time=1796026226.5580864";
 /// Longer than any answer may take.
-const PATIENCE: Duration = Duration::from_secs(10);
+const READ_TIMEOUT: Duration = Duration::from_secs(10);
 /// An answer within a second, and a machine that is busy with other tests; the exact figure is asked in virtual time.
-const LATE: Duration = Duration::from_millis(2_500);
+const MAX_LATENCY: Duration = Duration::from_millis(2_500);
 
-async fn listening(scene: &Scene) -> SocketAddr {
+async fn listening(fixture: &Fixture) -> SocketAddr {
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address");
-    drop(scene.env.tasks.spawn(accept(scene.env.clone(), listener, routes(Arc::clone(&scene.questions)))));
+    drop(fixture.env.tasks.spawn(accept(fixture.env.clone(), listener, routes(Arc::clone(&fixture.handler)))));
     address
 }
 
@@ -29,7 +29,7 @@ async fn connect(address: SocketAddr) -> TcpStream {
 }
 
 /// One answer: status and body. None where the connection was closed.
-async fn answer(scene: &Scene, stream: &mut TcpStream) -> Option<(u16, String)> {
+async fn read_response(fixture: &Fixture, stream: &mut TcpStream) -> Option<(u16, String)> {
     let mut seen = Vec::new();
     let read = async {
         loop {
@@ -48,70 +48,74 @@ async fn answer(scene: &Scene, stream: &mut TcpStream) -> Option<(u16, String)> 
             }
         }
     };
-    scene.env.clock.timeout(PATIENCE, read).await.expect("no answer, and no end")
+    fixture.env.clock.timeout(READ_TIMEOUT, read).await.expect("no answer, and no end")
 }
 
-async fn ask(scene: &Scene, stream: &mut TcpStream, question: &str) -> (u16, String) {
-    stream.write_all(question.as_bytes()).await.expect("sent");
-    let (status, body) = answer(scene, stream).await.expect("an answer");
-    (status, word(&Reply { status, body }))
+async fn send_query(fixture: &Fixture, stream: &mut TcpStream, request: &str) -> (u16, String) {
+    stream.write_all(request.as_bytes()).await.expect("sent");
+    let (status, body) = read_response(fixture, stream).await.expect("an answer");
+    (status, verdict(&Reply { status, body }))
 }
 
-fn real() -> Scene {
-    Scene::new(Env::production(), |_| {})
+fn real() -> Fixture {
+    Fixture::new(Env::production(), |_| {})
 }
 
 #[tokio::test]
-async fn one_connection_carries_every_tick_and_every_method() {
-    let scene = real();
-    let mut stream = connect(listening(&scene).await).await;
-    assert_eq!(ask(&scene, &mut stream, QUESTION).await, (200, "go".to_owned()));
-    scene.change(|world| world.records.clear());
+async fn one_connection_serves_repeated_queries_with_any_method() {
+    let fixture = real();
+    let mut stream = connect(listening(&fixture).await).await;
+    assert_eq!(send_query(&fixture, &mut stream, KURED_REQUEST).await, (200, "go".to_owned()));
+    fixture.change(|world| world.records.clear());
     for _ in 0..2 {
-        let (status, word) = ask(&scene, &mut stream, QUESTION).await;
-        assert!(status == 200 && word.starts_with("maint: worker2 was asked for a moment ago"), "{status} {word}");
+        let (status, text) = send_query(&fixture, &mut stream, KURED_REQUEST).await;
+        assert!(status == 200 && text.starts_with("maint: worker2 was asked for a moment ago"), "{status} {text}");
     }
     let get = "GET /kured/worker2/api/v1/query?query=ALERTS&time=1796026226.558 HTTP/1.1\r\nHost: m\r\n\r\n";
-    assert_eq!(ask(&scene, &mut stream, get).await.0, 200);
-    let put = QUESTION.replace("POST", "PUT");
-    assert_eq!(ask(&scene, &mut stream, &put).await.0, 200, "never 405");
+    assert_eq!(send_query(&fixture, &mut stream, get).await.0, 200);
+    let put = KURED_REQUEST.replace("POST", "PUT");
+    assert_eq!(send_query(&fixture, &mut stream, &put).await.0, 200, "never 405");
     // A header says nothing of who asks.
-    let forwarded = QUESTION.replace("Host:", "X-Forwarded-For: 10.42.1.7\r\nHost:");
-    assert_eq!(ask(&scene, &mut stream, &forwarded).await.0, 200);
-    assert!(scene.fake.writes().iter().all(|write| !write.contains("Kured")), "{:?}", scene.fake.writes());
+    let forwarded = KURED_REQUEST.replace("Host:", "X-Forwarded-For: 10.42.1.7\r\nHost:");
+    assert_eq!(send_query(&fixture, &mut stream, &forwarded).await.0, 200);
+    assert!(fixture.fake.writes().iter().all(|write| !write.contains("Kured")), "{:?}", fixture.fake.writes());
 }
 
 #[tokio::test]
-async fn what_is_no_question_of_kured_is_refused_in_words() {
+async fn rejects_invalid_requests_with_a_message() {
     let rows = [
         (
             "another query",
-            QUESTION.replace("query=ALERTS&time=1796026226.5580864", "query=up&time=1796026226.55808640000"),
+            KURED_REQUEST.replace("query=ALERTS&time=1796026226.5580864", "query=up&time=1796026226.55808640000"),
             "only the query",
         ),
         ("no query", "GET /kured/worker2/api/v1/query HTTP/1.1\r\nHost: m\r\n\r\n".to_owned(), "only the query"),
         (
             "too long",
-            QUESTION.replace("Content-Length: 36", "Content-Length: 5000") + &"x".repeat(5000 - 36),
+            KURED_REQUEST.replace("Content-Length: 36", "Content-Length: 5000") + &"x".repeat(5000 - 36),
             "the question is longer",
         ),
-        ("never whole", QUESTION.replace("Content-Length: 36", "Content-Length: 37"), "the question did not arrive"),
+        (
+            "never whole",
+            KURED_REQUEST.replace("Content-Length: 36", "Content-Length: 37"),
+            "the question did not arrive",
+        ),
     ];
-    for (row, question, wanted) in rows {
-        let scene = real();
-        let mut stream = connect(listening(&scene).await).await;
-        let begun = scene.env.clock.instant();
-        let (status, word) = ask(&scene, &mut stream, &question).await;
-        assert!(scene.env.clock.instant().duration_since(begun) < LATE, "{row}");
-        assert!(status == 422 && word.starts_with(&format!("maint: {wanted}")), "{row}: {status} {word}");
-        assert_eq!(scene.fake.looks.load(Ordering::SeqCst), 0, "{row}");
+    for (row, request, expected) in rows {
+        let fixture = real();
+        let mut stream = connect(listening(&fixture).await).await;
+        let started = fixture.env.clock.instant();
+        let (status, text) = send_query(&fixture, &mut stream, &request).await;
+        assert!(fixture.env.clock.instant().duration_since(started) < MAX_LATENCY, "{row}");
+        assert!(status == 422 && text.starts_with(&format!("maint: {expected}")), "{row}: {status} {text}");
+        assert_eq!(fixture.fake.reads.load(Ordering::SeqCst), 0, "{row}");
     }
 }
 
 #[tokio::test]
-async fn slow_senders_hold_nobody_up_and_a_stop_closes_all() {
-    let scene = real();
-    let address = listening(&scene).await;
+async fn slow_clients_do_not_block_others_and_stop_closes_connections() {
+    let fixture = real();
+    let address = listening(&fixture).await;
     let mut slow = Vec::new();
     for _ in 0..200 {
         let mut stream = connect(address).await;
@@ -119,45 +123,45 @@ async fn slow_senders_hold_nobody_up_and_a_stop_closes_all() {
         slow.push(stream);
     }
     let mut kured = connect(address).await;
-    assert_eq!(ask(&scene, &mut kured, QUESTION).await.1, "go");
-    let (clock, begun) = (scene.env.clock.clone(), scene.env.clock.instant());
-    scene.owner.stop(&clock, Duration::from_secs(5)).await.expect("all ended");
-    assert!(clock.instant().duration_since(begun) < Duration::from_secs(5));
+    assert_eq!(send_query(&fixture, &mut kured, KURED_REQUEST).await.1, "go");
+    let (clock, started) = (fixture.env.clock.clone(), fixture.env.clock.instant());
+    fixture.owner.stop(&clock, Duration::from_secs(5)).await.expect("all ended");
+    assert!(clock.instant().duration_since(started) < Duration::from_secs(5));
     let mut rest = Vec::new();
     assert_eq!(kured.read_to_end(&mut rest).await.expect("closed"), 0);
     assert!(TcpStream::connect(address).await.is_err(), "the port is closed");
 }
 
 #[tokio::test]
-async fn a_world_that_never_answers_is_answered_within_a_second() {
-    let scene = real();
-    scene.change(|world| world.delay = Duration::from_secs(86_400));
-    let mut stream = connect(listening(&scene).await).await;
-    let begun = scene.env.clock.instant();
-    let (_, word) = ask(&scene, &mut stream, QUESTION).await;
-    let took = scene.env.clock.instant().duration_since(begun);
-    assert!(took < LATE, "{took:?}");
-    assert_eq!(word, "maint: the API server did not answer in time for worker2");
+async fn responds_within_a_second_while_the_api_hangs() {
+    let fixture = real();
+    fixture.change(|world| world.delay = Duration::from_secs(86_400));
+    let mut stream = connect(listening(&fixture).await).await;
+    let started = fixture.env.clock.instant();
+    let (_, text) = send_query(&fixture, &mut stream, KURED_REQUEST).await;
+    let took = fixture.env.clock.instant().duration_since(started);
+    assert!(took < MAX_LATENCY, "{took:?}");
+    assert_eq!(text, "maint: the API server did not answer in time for worker2");
     println!("figure kured.answer_while_api_hangs {} ms", took.as_millis());
 }
 
 #[tokio::test]
-async fn what_is_fetched_follows_nothing_and_is_limited() {
-    let scene = real();
+async fn fetch_ignores_redirects_and_limits_the_body() {
+    let fixture = real();
     let page = axum::Router::new()
         .route("/alerts", axum::routing::get(|| async { "{}" }))
         .route("/away", axum::routing::get(|| async { axum::response::Redirect::temporary("/alerts") }))
         .route("/large", axum::routing::get(|| async { "x".repeat(5 * 1024 * 1024) }));
     let listener = TcpListener::bind("127.0.0.1:0").await.expect("a port");
     let address = listener.local_addr().expect("an address");
-    drop(scene.env.tasks.spawn(accept(scene.env.clone(), listener, page)));
+    drop(fixture.env.tasks.spawn(accept(fixture.env.clone(), listener, page)));
     let fetch = HttpFetch::default();
     let get = async |path: &str| fetch.get(&format!("http://{address}{path}")).await;
     assert_eq!(get("/alerts").await, Ok((200, b"{}".to_vec())));
     assert_eq!(get("/away").await.map(|(status, _)| status), Ok(307));
     assert_eq!(get("/large").await, Err("an answer of more than 4 MiB".to_owned()));
-    let clock = scene.env.clock.clone();
-    scene.owner.stop(&clock, Duration::from_secs(5)).await.expect("all ended");
+    let clock = fixture.env.clock.clone();
+    fixture.owner.stop(&clock, Duration::from_secs(5)).await.expect("all ended");
     let refused = get("/alerts").await.expect_err("nobody listens");
     assert!(!refused.contains("alerts"), "no part of the URL: {refused}");
 }

@@ -27,8 +27,8 @@ fn multi(entries: &[&str]) -> String {
 }
 
 #[test]
-fn a_value_is_read_as_go_reads_it() {
-    for (row, concurrency, value, wanted) in [
+fn decodes_values_like_go() {
+    for (row, concurrency, value, expected) in [
         ("absent", 1, None, Ok(false)),
         ("mine", 1, Some(MINE), Ok(true)),
         ("another's", 1, Some(OTHER), Ok(false)),
@@ -53,7 +53,7 @@ fn a_value_is_read_as_go_reads_it() {
         ("maxOwners is a text", 2, Some(r#"{"maxOwners":"2","locks":[]}"#), Err(())),
     ] {
         let found = holding(&settings(concurrency), "a", value, now());
-        assert_eq!(found.map(|entry| entry.is_some()).map_err(drop), wanted, "{row}");
+        assert_eq!(found.map(|entry| entry.is_some()).map_err(drop), expected, "{row}");
     }
     assert_eq!(
         holding(&settings(2), "a", Some(&multi(&[OTHER, MINE])), now()).map(|e| e.map(|e| e.unschedulable)),
@@ -62,7 +62,7 @@ fn a_value_is_read_as_go_reads_it() {
 }
 
 #[test]
-fn expiry_goes_by_the_stored_value() {
+fn expiry_uses_the_stored_ttl() {
     let entry = |created: &str, ttl: i64| format!(r#"{{"nodeID":"a",{created}"TTL":{ttl}}}"#);
     let minute = r#""created":"2026-11-30T01:59:00Z","#;
     let flag = Settings { lock_ttl: Duration::from_secs(1), ..Settings::default() };
@@ -80,16 +80,16 @@ fn expiry_goes_by_the_stored_value() {
 }
 
 #[test]
-fn an_attempt_writes_refuses_or_finds_itself() {
+fn acquire_writes_refuses_or_is_already_held() {
     let write = |text: &str| Ok(Acquire::Write(text.to_owned()));
     let full = multi(&[OTHER, OTHER]);
     let strange = r#"{"maxOwners":7,"maint":1,"locks":[{"nodeID":"b","note":"x","TTL":0}]}"#;
     let zero = r#"{"nodeID":"b","metadata":{"unschedulable":false},"created":"0001-01-01T00:00:00Z","TTL":0}"#;
     let mine_old = OLD.replace(r#""b""#, r#""a""#);
-    for (row, concurrency, value, wanted) in [
+    for (row, concurrency, value, expected) in [
         ("single, free", 1, None, write(NEW)),
         ("single, expired", 1, Some(OLD), write(NEW)),
-        ("single, mine already", 1, Some(MINE), Ok(Acquire::Mine)),
+        ("single, mine already", 1, Some(MINE), Ok(Acquire::AlreadyHeld)),
         ("single, held", 1, Some(OTHER), Ok(Acquire::Refused("b".to_owned()))),
         ("single, multi JSON", 1, Some(full.as_str()), Ok(Acquire::Refused(String::new()))),
         ("multi, free", 2, None, write(&multi(&[NEW]))),
@@ -103,7 +103,7 @@ fn an_attempt_writes_refuses_or_finds_itself() {
         ("multi, mine expired twice", 2, Some(&multi(&[&mine_old])), write(&multi(&[&mine_old, NEW]))),
         ("multi, what kured does not know is lost", 2, Some(strange), write(&multi(&[zero, NEW]))),
     ] {
-        assert_eq!(acquire(&settings(concurrency), "a", value, false, now()), wanted, "{row}");
+        assert_eq!(acquire(&settings(concurrency), "a", value, false, now()), expected, "{row}");
     }
     assert!(acquire(&settings(1), "a", Some("x"), false, now()).is_err());
     assert!(
@@ -112,8 +112,8 @@ fn an_attempt_writes_refuses_or_finds_itself() {
 }
 
 #[test]
-fn a_release_removes_one_entry_or_complains() {
-    for (row, concurrency, value, wanted) in [
+fn release_removes_one_entry_or_fails() {
+    for (row, concurrency, value, expected) in [
         ("single", 1, Some(MINE), Ok(None)),
         ("single, expired", 1, Some(&*OLD.replace(r#""b""#, r#""a""#)), Ok(None)),
         ("single, another's", 1, Some(OTHER), Err("not lock holder: b")),
@@ -124,15 +124,15 @@ fn a_release_removes_one_entry_or_complains() {
         ("multi, not in it", 2, Some(&multi(&[OTHER])), Err("Lock not held")),
         ("multi, absent", 2, None, Err("Lock not held")),
     ] {
-        let wanted = wanted.map_err(str::to_owned);
-        assert_eq!(release(&settings(concurrency), "a", value), wanted, "{row}");
+        let expected = expected.map_err(str::to_owned);
+        assert_eq!(release(&settings(concurrency), "a", value), expected, "{row}");
     }
     assert!(release(&settings(1), "a", Some("x")).is_err());
 }
 
 #[test]
-fn times_are_written_again_as_go_writes_them() {
-    for (row, created, wanted) in [
+fn encodes_times_like_go() {
+    for (row, created, expected) in [
         ("nanoseconds", "2026-11-30T01:59:00.123456789Z", "2026-11-30T01:59:00.123456789Z"),
         ("zeros at the end", "2026-11-30T01:59:00.120Z", "2026-11-30T01:59:00.12Z"),
         ("nothing but zeros", "2026-11-30T01:59:00.000Z", "2026-11-30T01:59:00Z"),
@@ -140,18 +140,18 @@ fn times_are_written_again_as_go_writes_them() {
     ] {
         let value = multi(&[&format!(r#"{{"nodeID":"b","created":"{created}"}}"#)]);
         let Ok(Acquire::Write(text)) = acquire(&settings(2), "a", Some(&value), false, now()) else { panic!("{row}") };
-        assert!(text.contains(&format!(r#""created":"{wanted}""#)), "{row}: {text}");
+        assert!(text.contains(&format!(r#""created":"{expected}""#)), "{row}: {text}");
     }
 }
 
 #[test]
-fn older_releases_copy_whatever_metadata_is_there() {
-    for (row, value, wanted) in [
+fn older_releases_copy_any_lock_metadata() {
+    for (row, value, expected) in [
         ("absent", None, None),
         ("foreign and expired", Some(OLD), Some(true)),
         ("says nothing", Some(r#"{"nodeID":"b"}"#), None),
         ("no JSON", Some("x"), None),
     ] {
-        assert_eq!(metadata(value), wanted, "{row}");
+        assert_eq!(metadata(value), expected, "{row}");
     }
 }

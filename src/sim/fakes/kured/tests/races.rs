@@ -4,14 +4,14 @@ use std::time::Duration;
 
 use super::flags::{gated, lock_of, measured, minute};
 use super::world::World;
-use crate::fakes::kured::answer::Answer;
+use crate::fakes::kured::response::QueryResponse;
 use crate::fakes::kured::settings::Settings;
 
 const HOLD: &str = r#"{"nodeID":"maint","metadata":{"unschedulable":false},"created":"2026-11-30T01:00:00Z","TTL":0}"#;
 
 type Row = (&'static str, fn(&str));
 
-fn begun(seed: u64, nodes: &[&str], settings: &Settings, lock: Option<&str>) -> World {
+fn started_world(seed: u64, nodes: &[&str], settings: &Settings, lock: Option<&str>) -> World {
     let mut world = World::new(seed, nodes, settings);
     world.set_lock(lock);
     world.run(200);
@@ -20,7 +20,7 @@ fn begun(seed: u64, nodes: &[&str], settings: &Settings, lock: Option<&str>) -> 
 
 const ROWS: &[Row] = &[
     ("R1 a grant meets a start-up: consumed, and the lock is free", |row| {
-        let mut world = begun(1, &["a", "b"], &minute(), Some(HOLD));
+        let mut world = started_world(1, &["a", "b"], &minute(), Some(HOLD));
         world.set_lock(Some(&lock_of("a", false)));
         world.restart("a");
         world.run_until(100, |world| world.lock().is_none());
@@ -29,7 +29,7 @@ const ROWS: &[Row] = &[
         assert!(world.lock().is_some(), "{row}: the next one takes it");
     }),
     ("R2 after a release the next of the waiting goes within a period", |row| {
-        let mut world = begun(2, &["a", "b", "c"], &minute(), Some(HOLD));
+        let mut world = started_world(2, &["a", "b", "c"], &minute(), Some(HOLD));
         world.set_lock(Some(&lock_of("a", false)));
         world.run(1200);
         let released =
@@ -38,16 +38,16 @@ const ROWS: &[Row] = &[
         assert!(next < 61.0, "{row}: {next}");
     }),
     ("R3 maint dies between grant and take-back: as R2", |row| {
-        let mut world = begun(3, &["a", "b"], &minute(), Some(HOLD));
+        let mut world = started_world(3, &["a", "b"], &minute(), Some(HOLD));
         world.set_lock(Some(&lock_of("a", true)));
         world.run(1200);
         assert_eq!((world.rebooted().as_str(), world.cordoned().as_str()), ("a b", "a"), "{row}: b is not gated");
     }),
     ("R4 a revoked lock within the drain delay stops nothing", |row| {
         let settings = Settings { drain_delay: Duration::from_secs(30), ..minute() };
-        let mut world = begun(4, &["a"], &settings, Some(HOLD));
+        let mut world = started_world(4, &["a"], &settings, Some(HOLD));
         world.set_lock(Some(&lock_of("a", false)));
-        assert!(world.run_until(61, |world| world.says("a", "Delaying drain for 30s")), "{row}");
+        assert!(world.run_until(61, |world| world.has_logged("a", "Delaying drain for 30s")), "{row}");
         assert!(!world.is_cordoned("a"), "{row}: nothing is seen yet");
         world.set_lock(Some(HOLD));
         world.run(35);
@@ -72,7 +72,7 @@ const ROWS: &[Row] = &[
     }),
     ("R6 a holder without a node blocks for ever", |row| {
         let ghost = lock_of("gone", false);
-        let mut world = begun(6, &["a"], &minute(), Some(&ghost));
+        let mut world = started_world(6, &["a"], &minute(), Some(&ghost));
         world.run(7200);
         assert_eq!((world.rebooted(), world.lock()), (String::new(), Some(ghost)), "{row}");
         world.set_lock(None);
@@ -80,7 +80,7 @@ const ROWS: &[Row] = &[
         assert_eq!(world.rebooted(), "a", "{row}: cleared");
     }),
     ("R7 cordoned when it acquires: never uncordoned again", |row| {
-        let mut world = begun(7, &["a"], &gated(minute()), None);
+        let mut world = started_world(7, &["a"], &gated(minute()), None);
         world.cordon("a");
         world.open.insert("a".to_owned());
         world.run(400);
@@ -95,23 +95,23 @@ const ROWS: &[Row] = &[
         world.restart("b");
         world.run(1200);
         assert_eq!(world.rebooted(), "b", "{row}: only the second kind");
-        assert!(world.says("a", "Lock already held: "), "{row}");
+        assert!(world.has_logged("a", "Lock already held: "), "{row}");
     }),
     ("R9 a lock that is wiped is free for all", |row| {
-        let mut world = begun(9, &["a"], &minute(), Some(HOLD));
+        let mut world = started_world(9, &["a"], &minute(), Some(HOLD));
         world.set_lock(None);
         world.run(62);
         assert_eq!(world.rebooted(), "a", "{row}");
     }),
     ("R10 replaced during its drain: uncordons and releases; cordoned before: only releases", |row| {
         for cordoned in [false, true] {
-            let mut world = begun(10, &["a"], &gated(minute()), None);
+            let mut world = started_world(10, &["a"], &gated(minute()), None);
             world.stuck_pod("a");
             if cordoned {
                 world.cordon("a");
             }
             world.open.insert("a".to_owned());
-            world.run_until(120, |world| world.made("a", "POST eviction").next().is_some());
+            world.run_until(120, |world| world.requests("a", "POST eviction").next().is_some());
             world.open.clear();
             world.restart("a");
             world.run(100);
@@ -120,14 +120,15 @@ const ROWS: &[Row] = &[
         }
     }),
     ("R11 it goes on by itself when nobody answers after the lock", |row| {
-        let mut world = begun(11, &["a"], &gated(minute()), None);
+        let mut world = started_world(11, &["a"], &gated(minute()), None);
         world.open.insert("a".to_owned());
-        world.when(|world| world.holds("a"), |world| drop(world.answers.insert("a".to_owned(), Answer::Refused)));
+        world
+            .when(|world| world.holds("a"), |world| drop(world.answers.insert("a".to_owned(), QueryResponse::Refused)));
         world.run(400);
         assert_eq!((world.rebooted().as_str(), world.lock(), world.cordoned().as_str()), ("a", None, ""), "{row}");
     }),
     ("R12 the annotation stays if it does not hold at its start", |row| {
-        let mut world = begun(12, &["a"], &measured(), None);
+        let mut world = started_world(12, &["a"], &measured(), None);
         world.open.insert("a".to_owned());
         world.when(|world| !world.reboots.is_empty(), |world| world.set_lock(Some(HOLD)));
         world.run(300);
@@ -138,20 +139,20 @@ const ROWS: &[Row] = &[
         let settings = Settings { taint: measured().taint, ..minute() };
         let mut world = World::new(13, &["a"], &settings);
         world.set_lock(Some(HOLD));
-        world.run_until(200, |world| world.says("a", "Lock already held"));
+        world.run_until(200, |world| world.has_logged("a", "Lock already held"));
         // Between its read of the node and its patch.
-        let reads = world.made("a", "GET node").count();
-        world.when(move |world| world.made("a", "GET node").count() > reads, |world| world.cordon("a"));
+        let reads = world.requests("a", "GET node").count();
+        world.when(move |world| world.requests("a", "GET node").count() > reads, |world| world.cordon("a"));
         world.run(3);
-        assert!(world.says("a", "FATAL Error patching taint for node a"), "{row}");
+        assert!(world.has_logged("a", "FATAL Error patching taint for node a"), "{row}");
         world.run(10);
         assert_eq!(world.starts.len(), 2, "{row}");
     }),
     ("R14 no ticks while it waits to release", |row| {
         let settings = Settings { lock_release_delay: Duration::from_secs(900), ..measured() };
-        let mut world = begun(14, &["a"], &settings, None);
+        let mut world = started_world(14, &["a"], &settings, None);
         world.open.insert("a".to_owned());
-        assert!(world.run_until(300, |world| world.says("a", "Waiting 15m0s before releasing lock")), "{row}");
+        assert!(world.run_until(300, |world| world.has_logged("a", "Waiting 15m0s before releasing lock")), "{row}");
         let (calls, logs) = (world.calls.len(), world.logs.len());
         world.run(890);
         assert_eq!((world.calls.len(), world.logs.len()), (calls, logs), "{row}");
@@ -161,29 +162,30 @@ const ROWS: &[Row] = &[
     }),
     ("R15 an open gate when a drain fails: taken again at once", |row| {
         let settings = Settings { drain_timeout: Duration::from_secs(70), ..gated(minute()) };
-        let mut world = begun(15, &["a"], &settings, None);
+        let mut world = started_world(15, &["a"], &settings, None);
         world.stuck_pod("a");
         world.open.insert("a".to_owned());
-        world.run_until(200, |world| world.says("a", "Uncordoning node a"));
+        world.run_until(200, |world| world.has_logged("a", "Uncordoning node a"));
         let failed = world.now;
         world.run(2);
         let again = world.locks.iter().find(|(at, lock)| lock.is_some() && *at > failed).expect("taken again").0;
         assert!(again.duration_since(failed).as_secs_f64() < 0.3, "{row}");
     }),
     ("R16 its API server goes away: it exits and is deaf for a while", |row| {
-        let mut world = begun(16, &["a"], &measured(), None);
+        let mut world = started_world(16, &["a"], &measured(), None);
         world.host("a").api_down = true;
         world.run(30);
         world.host("a").api_down = false;
-        assert!(world.says("a", "FATAL"), "{row}");
+        assert!(world.has_logged("a", "FATAL"), "{row}");
         let died = world.starts.last().expect("a start").at;
         world.run(130);
-        let heard = world.calls.iter().find(|did| did.what == "ASK" && did.at > died).expect("a question").at;
-        assert!(heard.duration_since(died).as_secs_f64() > 40.0, "{row}");
+        let queried_at =
+            world.calls.iter().find(|entry| entry.what == "ASK" && entry.at > died).expect("a question").at;
+        assert!(queried_at.duration_since(died).as_secs_f64() > 40.0, "{row}");
     }),
     ("R17 an answer that never comes freezes it without a word", |row| {
-        let mut world = begun(17, &["a"], &measured(), None);
-        world.answers.insert("a".to_owned(), Answer::Hang);
+        let mut world = started_world(17, &["a"], &measured(), None);
+        world.answers.insert("a".to_owned(), QueryResponse::Hang);
         world.run(25);
         let (calls, logs) = (world.calls.len(), world.logs.len());
         world.run(7200);
@@ -192,14 +194,14 @@ const ROWS: &[Row] = &[
 ];
 
 #[test]
-fn kured_does_its_part_in_every_race() {
-    for (row, play) in ROWS {
-        play(row);
+fn kured_behaves_as_expected_in_every_race() {
+    for (row, run_case) in ROWS {
+        run_case(row);
     }
 }
 
 #[test]
-fn an_api_that_is_away_is_waited_for_and_leaves_a_lock_behind_when_it_returns_between_two_requests() {
+fn api_outage_at_startup_is_retried_and_can_leave_the_lock_held() {
     // Away for less than five minutes at the start: the lock is read again every 5 s, and the phase is whole.
     let mut world = World::new(20, &["a"], &minute());
     world.set_lock(Some(&lock_of("a", false)));
@@ -214,7 +216,8 @@ fn an_api_that_is_away_is_waited_for_and_leaves_a_lock_behind_when_it_returns_be
     world.host("a").api_down = true;
     world.run(420);
     assert!(
-        world.says("a", "timed out trying to get daemonset kured") && world.says("a", "FATAL Error reading node a")
+        world.has_logged("a", "timed out trying to get daemonset kured")
+            && world.has_logged("a", "FATAL Error reading node a")
     );
     world.host("a").api_down = false;
     world.run_until(200, |world| world.lock().is_none());
@@ -224,20 +227,20 @@ fn an_api_that_is_away_is_waited_for_and_leaves_a_lock_behind_when_it_returns_be
     world.set_lock(Some(&lock_of("a", false)));
     world.host("a").required = false;
     world.host("a").api_down = true;
-    world.when(|world| world.says("a", "timed out"), |world| world.host("a").api_down = false);
+    world.when(|world| world.has_logged("a", "timed out"), |world| world.host("a").api_down = false);
     world.run(1000);
     assert!(world.holds("a") && world.starts.len() == 1);
 }
 
 #[test]
-fn a_conflict_is_tried_again_every_second_without_a_limit() {
-    let mut world = begun(23, &["a"], &minute(), Some(HOLD));
+fn conflicts_are_retried_every_second_without_a_limit() {
+    let mut world = started_world(23, &["a"], &minute(), Some(HOLD));
     world.set_lock(None);
     // Somebody writes the DaemonSet just before each of twenty attempts.
     for round in 0..20 {
         world.when(
             move |world| {
-                world.made("a", "GET daemonset").filter(|did| world.clock(did.at) > 200.0).count() == round + 2
+                world.requests("a", "GET daemonset").filter(|entry| world.clock(entry.at) > 200.0).count() == round + 2
             },
             |world| {
                 let key = crate::apiserver::ObjectKey::new("apps", "daemonsets", "kube-system", "kured");
@@ -247,7 +250,7 @@ fn a_conflict_is_tried_again_every_second_without_a_limit() {
         );
     }
     world.run(61 + 25);
-    let puts: Vec<f64> = world.made("a", "PUT daemonset").map(|did| world.clock(did.at)).collect();
+    let puts: Vec<f64> = world.requests("a", "PUT daemonset").map(|entry| world.clock(entry.at)).collect();
     assert_eq!(puts.len(), 21, "{puts:?}");
     assert!(puts.windows(2).all(|pair| (1.0..1.2).contains(&(pair[1] - pair[0]))), "{puts:?}");
     assert_eq!(world.rebooted(), "a");
@@ -259,7 +262,7 @@ fn pods_that_match_a_selector_block() {
     let mut world = World::new(24, &["a"], &settings);
     world.pod("a", "batch-1");
     world.run(300);
-    assert!(world.says("a", "Reboot blocked: matching pods: [batch-1]"));
+    assert!(world.has_logged("a", "Reboot blocked: matching pods: [batch-1]"));
     assert_eq!((world.rebooted(), world.lock()), (String::new(), None));
     world.store.remove(&crate::apiserver::ObjectKey::pod("default", "batch-1"));
     world.run(61);
@@ -267,7 +270,7 @@ fn pods_that_match_a_selector_block() {
 }
 
 #[test]
-fn force_reboot_goes_on_after_a_failed_drain_and_labels_frame_it() {
+fn force_reboot_ignores_a_failed_drain_and_sets_labels() {
     let label = |value: &str| vec![("stage".to_owned(), value.to_owned())];
     let settings = Settings {
         force_reboot: true,
@@ -279,7 +282,7 @@ fn force_reboot_goes_on_after_a_failed_drain_and_labels_frame_it() {
     };
     let mut world = World::new(25, &["a"], &settings);
     world.stuck_pod("a");
-    assert!(world.run_until(200, |world| world.says("a", "Delaying reboot for 1m30s")));
+    assert!(world.run_until(200, |world| world.has_logged("a", "Delaying reboot for 1m30s")));
     assert_eq!(world.node("a")["metadata"]["labels"]["stage"], "down");
     world.run(400);
     assert_eq!((world.rebooted().as_str(), world.cordoned().as_str()), ("a", ""));
@@ -287,7 +290,7 @@ fn force_reboot_goes_on_after_a_failed_drain_and_labels_frame_it() {
 }
 
 #[test]
-fn outside_its_window_it_is_silent_and_takes_its_taint_away() {
+fn is_idle_and_removes_its_taint_outside_the_window() {
     use crate::fakes::kured::window::Window;
     let days = ["mon".to_owned()];
     let window = Window::parse(&days, "2:00", "2:10", "UTC").expect("a window");

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::world::{Did, World};
+use super::world::{Activity, World};
 use crate::apiserver::ObjectKey;
 use crate::fakes::kured::calls;
 
@@ -93,7 +93,7 @@ impl World {
 
     /// Who rebooted, in order.
     pub fn rebooted(&self) -> String {
-        self.reboots.iter().map(|did| did.node.as_str()).collect::<Vec<_>>().join(" ")
+        self.reboots.iter().map(|entry| entry.node.as_str()).collect::<Vec<_>>().join(" ")
     }
 
     /// Which nodes are cordoned.
@@ -102,17 +102,17 @@ impl World {
     }
 
     /// Lines of a node's log that contain a text.
-    pub fn said<'a>(&'a self, node: &'a str, text: &'a str) -> impl Iterator<Item = &'a Did> {
-        self.logs.iter().filter(move |did| did.node == node && did.what.contains(text))
+    pub fn log_lines<'a>(&'a self, node: &'a str, text: &'a str) -> impl Iterator<Item = &'a Activity> {
+        self.logs.iter().filter(move |entry| entry.node == node && entry.what.contains(text))
     }
 
-    pub fn says(&self, node: &str, text: &str) -> bool {
-        self.said(node, text).next().is_some()
+    pub fn has_logged(&self, node: &str, text: &str) -> bool {
+        self.log_lines(node, text).next().is_some()
     }
 
     /// Requests of a node, by their shorthand.
-    pub fn made<'a>(&'a self, node: &'a str, what: &'a str) -> impl Iterator<Item = &'a Did> {
-        self.calls.iter().filter(move |did| did.node == node && did.what == what)
+    pub fn requests<'a>(&'a self, node: &'a str, what: &'a str) -> impl Iterator<Item = &'a Activity> {
+        self.calls.iter().filter(move |entry| entry.node == node && entry.what == what)
     }
 
     /// Seconds since the beginning of the world.

@@ -3,7 +3,7 @@
 use crate::fakes::kured::window::{Window, WindowError};
 
 #[test]
-fn a_window_is_open_on_its_weekdays_and_wrong_after_midnight() {
+fn window_uses_the_current_weekday_even_after_midnight() {
     // 2026-12-04 is a Friday.
     for (row, days, start, end, zone, rows) in [
         (
@@ -71,14 +71,14 @@ fn a_window_is_open_on_its_weekdays_and_wrong_after_midnight() {
 }
 
 #[test]
-fn bad_flags_of_a_window_are_refused() {
+fn rejects_invalid_window_flags() {
     let day = |text: &str| vec![text.to_owned()];
-    for (row, days, start, zone, wanted) in [
+    for (row, days, start, zone, expected) in [
         ("day", day("someday"), "1:00", "UTC", WindowError::Day("someday".to_owned())),
         ("time", day("mon"), "25:00", "UTC", WindowError::Time("25:00".to_owned())),
         ("no time", day("mon"), "noon", "UTC", WindowError::Time("noon".to_owned())),
         ("zone", day("mon"), "1:00", "Mars/Base", WindowError::Zone("Mars/Base".to_owned())),
     ] {
-        assert_eq!(Window::parse(&days, start, "2:00", zone).map(drop), Err(wanted), "{row}");
+        assert_eq!(Window::parse(&days, start, "2:00", zone).map(drop), Err(expected), "{row}");
     }
 }

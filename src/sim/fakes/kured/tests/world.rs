@@ -6,22 +6,22 @@ use std::time::Duration;
 use jiff::Timestamp;
 use serde_json::{Value, json};
 
-use super::words::{name, shorthand};
-use crate::apiserver::dispatch::{self, View};
+use super::labels::{name, shorthand};
+use crate::apiserver::dispatch::{self, ServerView};
 use crate::apiserver::request::{Payload, Request};
 use crate::apiserver::{ObjectKey, Store, object};
-use crate::fakes::kured::answer::Answer;
 use crate::fakes::kured::calls::{Call, Reply, USER_AGENT};
 use crate::fakes::kured::log::Level;
+use crate::fakes::kured::response::QueryResponse;
 use crate::fakes::kured::settings::Settings;
 use crate::fakes::kured::ticker::after;
 use crate::fakes::kured::{Effect, Event, Fractions, Kured, objects};
 use crate::random::Random;
 
 /// A round trip to the API server, and to the one who is asked.
-const TRIP: Duration = Duration::from_millis(5);
+const ROUND_TRIP: Duration = Duration::from_millis(5);
 /// From a reboot command to the end of the process.
-const DYING: Duration = Duration::from_secs(1);
+const SHUTDOWN: Duration = Duration::from_secs(1);
 /// How long a node is down.
 const DOWN: Duration = Duration::from_secs(30);
 /// From the node's return to its kured, and from an exit to the next process.
@@ -29,16 +29,16 @@ const SECOND: Duration = Duration::from_secs(1);
 const RESTART: Duration = Duration::from_secs(5);
 
 /// What an operator, or maint, does once something is true.
-pub type Act = Box<dyn FnOnce(&mut World)>;
+pub type Action = Box<dyn FnOnce(&mut World)>;
 type Condition = Box<dyn Fn(&World) -> bool>;
 
-enum What {
-    Tell(String, u64, Event),
+enum Task {
+    Deliver(String, u64, Event),
     Start(String),
     Kill(String),
     Return(String),
     PodGone(ObjectKey),
-    Act(Act),
+    Run(Action),
 }
 
 /// A node and its kureds.
@@ -52,7 +52,7 @@ pub struct Host {
 
 /// Something that a process did.
 #[derive(Debug, Clone)]
-pub struct Did {
+pub struct Activity {
     pub at: Timestamp,
     pub node: String,
     pub life: u64,
@@ -67,22 +67,22 @@ pub struct World {
     /// Who may go; everybody else is blocked.
     pub open: BTreeSet<String>,
     /// What is answered instead, by node.
-    pub answers: BTreeMap<String, Answer>,
-    pub logs: Vec<Did>,
-    pub calls: Vec<Did>,
-    pub starts: Vec<Did>,
+    pub answers: BTreeMap<String, QueryResponse>,
+    pub logs: Vec<Activity>,
+    pub calls: Vec<Activity>,
+    pub starts: Vec<Activity>,
     /// Every effect in order, for the death of a process at each of them.
-    pub effects: Vec<Did>,
+    pub effects: Vec<Activity>,
     /// The process of this life is killed instead of performing its n-th effect.
     pub die_at: Option<(u64, usize)>,
     performed: BTreeMap<u64, usize>,
-    pub reboots: Vec<Did>,
+    pub reboots: Vec<Activity>,
     /// The lock's values, with their times.
     pub locks: Vec<(Timestamp, Option<String>)>,
-    queue: BTreeMap<(Timestamp, u64), What>,
+    queue: BTreeMap<(Timestamp, u64), Task>,
     sequence: u64,
     lives: u64,
-    rules: Vec<(Condition, Act)>,
+    rules: Vec<(Condition, Action)>,
     ending: BTreeSet<ObjectKey>,
     random: Random,
 }
@@ -133,14 +133,14 @@ impl World {
         world
     }
 
-    fn put(&mut self, by: Duration, what: What) {
+    fn schedule(&mut self, by: Duration, what: Task) {
         self.sequence += 1;
         self.queue.insert((after(self.now, by), self.sequence), what);
     }
 
     /// Does something after some seconds.
     pub fn later(&mut self, seconds: f64, act: impl FnOnce(&mut Self) + 'static) {
-        self.put(Duration::from_secs_f64(seconds), What::Act(Box::new(act)));
+        self.schedule(Duration::from_secs_f64(seconds), Task::Run(Box::new(act)));
     }
 
     /// Does something as soon as it is true, once.
@@ -160,27 +160,27 @@ impl World {
         let fractions = Fractions::millionths(self.random.next(), self.random.next());
         let process = Kured::new(settings, node, fractions);
         self.hosts.get_mut(node).expect("a host").processes.insert(life, process);
-        let did = self.did(node, life, "start");
+        let did = self.activity(node, life, "start");
         self.starts.push(did);
-        self.tell(node, life, Event::Start);
+        self.deliver(node, life, Event::Start);
         life
     }
 
     /// Kills all processes of a node, as the container's end does; a new one starts.
     pub fn restart(&mut self, node: &str) {
         self.host(node).processes.clear();
-        self.put(SECOND, What::Start(node.to_owned()));
+        self.schedule(SECOND, Task::Start(node.to_owned()));
     }
 
     pub fn host(&mut self, node: &str) -> &mut Host {
         self.hosts.get_mut(node).expect("a host")
     }
 
-    fn did(&self, node: &str, life: u64, what: &str) -> Did {
-        Did { at: self.now, node: node.to_owned(), life, what: what.to_owned() }
+    fn activity(&self, node: &str, life: u64, what: &str) -> Activity {
+        Activity { at: self.now, node: node.to_owned(), life, what: what.to_owned() }
     }
 
-    fn tell(&mut self, node: &str, life: u64, event: Event) {
+    fn deliver(&mut self, node: &str, life: u64, event: Event) {
         let now = self.now;
         let Some(process) = self.host(node).processes.get_mut(&life) else { return };
         for effect in process.step(now, event) {
@@ -189,7 +189,7 @@ impl World {
                 return self.restart(node);
             }
             *count += 1;
-            let did = self.did(node, life, &name(&effect));
+            let did = self.activity(node, life, &name(&effect));
             self.effects.push(did);
             self.perform(node, life, effect);
         }
@@ -200,43 +200,43 @@ impl World {
         let wait = |at: Timestamp| Duration::try_from(at.duration_since(now)).unwrap_or_default();
         match effect {
             Effect::Api { id, not_before, call } => {
-                self.put(wait(not_before), What::Act(Box::new(move |world| world.call(&owner, life, id, &call))));
+                self.schedule(wait(not_before), Task::Run(Box::new(move |world| world.call(&owner, life, id, &call))));
             }
-            Effect::Ask(id) => {
-                let did = self.did(node, life, "ASK");
+            Effect::Query(id) => {
+                let did = self.activity(node, life, "ASK");
                 self.calls.push(did);
                 let answer = match self.answers.get(node) {
                     Some(answer) => answer.clone(),
-                    None if self.open.contains(node) => Answer::go(),
-                    None => Answer::no("maint: not now"),
+                    None if self.open.contains(node) => QueryResponse::allow(),
+                    None => QueryResponse::block("maint: not now"),
                 };
-                if answer != Answer::Hang {
-                    self.put(TRIP, What::Tell(owner, life, Event::Asked(id, answer)));
+                if answer != QueryResponse::Hang {
+                    self.schedule(ROUND_TRIP, Task::Deliver(owner, life, Event::Queried(id, answer)));
                 }
             }
             Effect::Sentinel(id) => {
                 let required = self.hosts[node].required;
-                self.put(Duration::ZERO, What::Tell(owner, life, Event::Sentinel(id, required)));
+                self.schedule(Duration::ZERO, Task::Deliver(owner, life, Event::Sentinel(id, required)));
             }
-            Effect::Sleep(id, until) => self.put(wait(until), What::Tell(owner, life, Event::Woken(id))),
+            Effect::Sleep(id, until) => self.schedule(wait(until), Task::Deliver(owner, life, Event::Woken(id))),
             Effect::Reboot(id) => {
-                let did = self.did(node, life, "reboot");
+                let did = self.activity(node, life, "reboot");
                 self.reboots.push(did);
                 let fails = self.hosts[node].reboot_fails;
                 let result = if fails { Err("exit status 1".to_owned()) } else { Ok(()) };
                 if !fails {
-                    self.put(DYING, What::Kill(owner.clone()));
+                    self.schedule(SHUTDOWN, Task::Kill(owner.clone()));
                 }
-                self.put(Duration::ZERO, What::Tell(owner, life, Event::Rebooted(id, result)));
+                self.schedule(Duration::ZERO, Task::Deliver(owner, life, Event::Rebooted(id, result)));
             }
             Effect::Log(level, text) => {
                 let text = if level == Level::Fatal { format!("FATAL {text}") } else { text };
-                let did = self.did(node, life, &text);
+                let did = self.activity(node, life, &text);
                 self.logs.push(did);
             }
             Effect::Exit(_) => {
                 self.host(node).processes.remove(&life);
-                self.put(RESTART, What::Start(owner));
+                self.schedule(RESTART, Task::Start(owner));
             }
         }
     }
@@ -245,14 +245,14 @@ impl World {
         if !self.hosts[node].processes.contains_key(&life) {
             return;
         }
-        let did = self.did(node, life, &shorthand(call));
+        let did = self.activity(node, life, &shorthand(call));
         self.calls.push(did);
         let reply = if self.hosts[node].api_down {
             Reply::Failed("dial tcp 10.0.0.1:6443: connect: connection refused".to_owned())
         } else {
             self.answer(call)
         };
-        self.put(TRIP, What::Tell(node.to_owned(), life, Event::Api(id, reply)));
+        self.schedule(ROUND_TRIP, Task::Deliver(node.to_owned(), life, Event::Api(id, reply)));
     }
 
     /// The API server.
@@ -261,13 +261,13 @@ impl World {
         call.content_type.clone_into(&mut request.content_type);
         USER_AGENT.clone_into(&mut request.user_agent);
         request.body = call.body.as_ref().map(|body| body.to_string().into_bytes()).unwrap_or_default();
-        let view = View { now: self.now, cached_at: None, read_at: None };
-        let answer = dispatch::answer(&mut self.store, &request, &view);
+        let view = ServerView { now: self.now, cached_at: None, read_at: None };
+        let answer = dispatch::respond(&mut self.store, &request, &view);
         let body = match answer.payload {
             Payload::Json(bytes) => serde_json::from_slice(&bytes).expect("JSON"),
             _ => Value::Null,
         };
-        Reply::Answer { code: answer.code, body }
+        Reply::Response { code: answer.code, body }
     }
 
     /// Lets so many seconds pass.
@@ -276,11 +276,11 @@ impl World {
     }
 
     /// Lets time pass until something is true; answers whether it became so.
-    pub fn run_until(&mut self, seconds: u64, wanted: impl Fn(&Self) -> bool) -> bool {
+    pub fn run_until(&mut self, seconds: u64, condition_met: impl Fn(&Self) -> bool) -> bool {
         let end = after(self.now, Duration::from_secs(seconds));
         loop {
             self.settle();
-            if wanted(self) {
+            if condition_met(self) {
                 return true;
             }
             let Some(entry) = self.queue.first_entry() else { break };
@@ -289,20 +289,20 @@ impl World {
             }
             self.now = self.now.max(entry.key().0);
             match entry.remove() {
-                What::Tell(node, life, event) => self.tell(&node, life, event),
-                What::Start(node) => drop(self.start(&node)),
-                What::Kill(node) => {
+                Task::Deliver(node, life, event) => self.deliver(&node, life, event),
+                Task::Start(node) => drop(self.start(&node)),
+                Task::Kill(node) => {
                     self.host(&node).processes.clear();
-                    self.put(DOWN, What::Return(node));
+                    self.schedule(DOWN, Task::Return(node));
                 }
-                What::Return(node) => {
+                Task::Return(node) => {
                     let boot = self.random.uuid();
                     self.store.edit(&ObjectKey::node(&node), |node| node["status"]["nodeInfo"]["bootID"] = json!(boot));
                     self.host(&node).required = false;
-                    self.put(SECOND, What::Start(node));
+                    self.schedule(SECOND, Task::Start(node));
                 }
-                What::PodGone(key) => drop(self.store.remove(&key)),
-                What::Act(act) => act(self),
+                Task::PodGone(key) => drop(self.store.remove(&key)),
+                Task::Run(act) => act(self),
             }
         }
         self.now = end;
@@ -324,7 +324,7 @@ impl World {
             .collect();
         for key in ending {
             self.ending.insert(key.clone());
-            self.put(Duration::from_secs(2), What::PodGone(key));
+            self.schedule(Duration::from_secs(2), Task::PodGone(key));
         }
         while let Some(index) = self.rules.iter().position(|(condition, _)| condition(self)) {
             let (_, act) = self.rules.remove(index);

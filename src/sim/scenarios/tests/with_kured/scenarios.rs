@@ -4,23 +4,23 @@ use super::*;
 
 fn check(name: &str) -> KuredResult {
     let scenario = Scenario::named(name).expect("a scenario");
-    let night = night(scenario, &Plan { seed: 1, ..Plan::default() });
-    let found = scenario.differences(&night);
-    assert!(found.is_empty(), "{name}: {found:#?}\n{:#?}\n{}", night.violations, night.story());
-    night
+    let result = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
+    let found = scenario.differences(&result);
+    assert!(found.is_empty(), "{name}: {found:#?}\n{:#?}\n{}", result.violations, result.details());
+    result
 }
 
 #[test]
-fn every_scenario_with_kured_ends_as_it_must() {
+fn kured_scenarios_end_as_expected() {
     let simulate = |half: usize| {
         let mut bad = Vec::new();
         for scenario in SCENARIOS.iter().skip(half).step_by(2) {
-            let night = night(scenario, &Plan { seed: 1, ..Plan::default() });
-            println!("{}: {} virtual seconds, {} steps", scenario.name, night.seconds, night.history.steps.len());
-            let found = scenario.differences(&night);
+            let result = run_scenario(scenario, &Plan { seed: 1, ..Plan::default() });
+            println!("{}: {} virtual seconds, {} steps", scenario.name, result.seconds, result.history.steps.len());
+            let found = scenario.differences(&result);
             if !found.is_empty() {
-                let violations = &night.violations;
-                bad.push(format!("{}: {found:#?}\n{violations:#?}\n{}", scenario.name, night.story()));
+                let violations = &result.violations;
+                bad.push(format!("{}: {found:#?}\n{violations:#?}\n{}", scenario.name, result.details()));
             }
         }
         bad
@@ -34,12 +34,12 @@ fn every_scenario_with_kured_ends_as_it_must() {
 
 /// Nobody waits for the messages of the run before it, or until it looks again by itself.
 #[test]
-fn the_next_node_begins_as_soon_as_the_run_before_it_is_over() {
+fn next_run_starts_as_soon_as_the_previous_one_ends() {
     for name in crate::sample::or_full(vec!["in-order"], vec!["in-order", "nobody-hears"]) {
-        let night = check(name);
+        let result = check(name);
         let at = |phase: &str| {
             let entries =
-                night.end.records.iter().flat_map(|record| record.status.iter().flat_map(|one| &one.timeline));
+                result.end.records.iter().flat_map(|record| record.status.iter().flat_map(|one| &one.timeline));
             let mut at: Vec<Timestamp> = entries
                 .filter(|entry| entry.phase.as_str() == phase)
                 .map(|entry| entry.at.instant().expect("a time"))
@@ -50,13 +50,17 @@ fn the_next_node_begins_as_soon_as_the_run_before_it_is_over() {
         let gaps: Vec<i64> = std::iter::zip(at("Succeeded"), at("Cordoning").into_iter().skip(1))
             .map(|(over, next)| next.duration_since(over).as_secs())
             .collect();
-        assert!(gaps.len() == 2 && gaps.iter().all(|gap| (0..=5).contains(gap)), "{name}: {gaps:?}\n{}", night.story());
+        assert!(
+            gaps.len() == 2 && gaps.iter().all(|gap| (0..=5).contains(gap)),
+            "{name}: {gaps:?}\n{}",
+            result.details()
+        );
     }
 }
 
 /// Prints one night for people: `MAINT_SIM_KURED_NIGHT=withdrawn cargo test -p maint-sim one_kured_night -- --nocapture`.
 #[test]
-fn one_kured_night_can_be_read() {
+fn print_kured_scenario() {
     let name = std::env::var("MAINT_SIM_KURED_NIGHT").unwrap_or_else(|_| "in-order".to_owned());
-    println!("{}", check(&name).story());
+    println!("{}", check(&name).details());
 }

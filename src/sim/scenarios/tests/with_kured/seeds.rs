@@ -4,21 +4,21 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use super::*;
-use crate::batch::kured_wrongs;
+use crate::batch::kured_end_state_failures;
 use crate::sample;
 
 /// Nights that are played; another number, and the first seed, can be asked for:
 /// `MAINT_SIM_KURED_NIGHTS=2000 cargo test --release -p maint-sim chance_over_kured -- --nocapture`.
-const NIGHTS: u64 = 150;
+const SIMULATIONS: u64 = 150;
 
-fn night_by_chance(seed: u64) -> KuredResult {
+fn run_seed(seed: u64) -> KuredResult {
     sample::block_on(simulate_random(Transport::Typed, &Chaos::of(seed)))
 }
 
 /// What is wrong with a night.
-fn wrongs(night: &KuredResult) -> Vec<String> {
-    let broken = night.violations.iter().map(|broken| format!("{broken:?}"));
-    broken.chain(kured_wrongs(night)).collect()
+fn all_failures(result: &KuredResult) -> Vec<String> {
+    let broken = result.violations.iter().map(|broken| format!("{broken:?}"));
+    broken.chain(kured_end_state_failures(result)).collect()
 }
 
 /// What of all nights together is told.
@@ -31,34 +31,34 @@ struct Tally {
 }
 
 impl Tally {
-    fn count(&mut self, seed: u64, night: &KuredResult) {
-        let wrongs = wrongs(night);
-        if !wrongs.is_empty() {
-            self.bad.push(format!("seed {seed}: {wrongs:#?}"));
+    fn count(&mut self, seed: u64, result: &KuredResult) {
+        let failures = all_failures(result);
+        if !failures.is_empty() {
+            self.bad.push(format!("seed {seed}: {failures:#?}"));
         }
-        for run in night.runs() {
+        for run in result.runs() {
             *self.ends.entry(format!("{} {}", run.phase, run.outcome)).or_default() += 1;
         }
-        for (_, what) in &night.injected {
+        for (_, what) in &result.injected {
             *self.injected.entry(format!("{what:?}")).or_default() += 1;
         }
-        self.steps += night.history.steps.len();
+        self.steps += result.history.steps.len();
     }
 }
 
 #[test]
-fn chance_over_kured_breaks_nothing_and_leaves_nothing() {
-    let (first, nights) =
-        (asked_for("MAINT_SIM_KURED_FIRST", 0), asked_for("MAINT_SIM_KURED_NIGHTS", sample::or_full(2, NIGHTS)));
+fn random_kured_simulations_are_safe_and_clean_up() {
+    let (first, simulations) =
+        (env_number("MAINT_SIM_KURED_FIRST", 0), env_number("MAINT_SIM_KURED_NIGHTS", sample::or_full(2, SIMULATIONS)));
     let next = AtomicU64::new(first);
     let simulate = || {
         let mut tally = Tally::default();
         loop {
             let seed = next.fetch_add(1, Ordering::Relaxed);
-            if seed >= first + nights {
+            if seed >= first + simulations {
                 return tally;
             }
-            tally.count(seed, &night_by_chance(seed));
+            tally.count(seed, &run_seed(seed));
         }
     };
     let mut all = Tally::default();
@@ -78,18 +78,18 @@ fn chance_over_kured_breaks_nothing_and_leaves_nothing() {
     println!("{:#?}\n{:#?}\n{} steps", all.ends, all.injected, all.steps);
     println!("figure kured.violations {} count", all.bad.len());
     assert!(all.bad.is_empty(), "{} bad nights\n{}", all.bad.len(), all.bad.join("\n\n"));
-    println!("figure kured.nights {nights} nights");
+    println!("figure kured.nights {simulations} nights");
 }
 
 /// Prints the night of a seed for people: `MAINT_SIM_KURED_SEED=17 cargo test --release -p maint-sim
 /// a_night_of_kured_by_seed -- --nocapture`. Played twice it is the same night.
 #[test]
-fn a_night_of_kured_by_seed_is_one_night_and_can_be_read() {
-    let seed = asked_for("MAINT_SIM_KURED_SEED", 1);
-    let night = night_by_chance(seed);
+fn kured_seed_is_deterministic() {
+    let seed = env_number("MAINT_SIM_KURED_SEED", 1);
+    let result = run_seed(seed);
     if std::env::var_os("MAINT_SIM_KURED_LOG").is_some() {
-        night.history.steps.iter().for_each(|step| println!("{}", step.line()));
+        result.history.steps.iter().for_each(|step| println!("{}", step.line()));
     }
-    println!("{:#?}\n{}", wrongs(&night), night.story());
-    assert_eq!(night.hash, night_by_chance(seed).hash);
+    println!("{:#?}\n{}", all_failures(&result), result.details());
+    assert_eq!(result.hash, run_seed(seed).hash);
 }

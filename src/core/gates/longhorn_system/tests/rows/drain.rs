@@ -147,7 +147,7 @@ pub(super) const DRAIN: &[Row] = &[
             setting(w, "node-drain-policy", "block-for-eviction-if-contains-last-replica");
             w.of(SourceId::LonghornReplicas)
                 .retain(|one| one["spec"]["volumeName"] != "pvc-a" || one["spec"]["nodeID"] == "worker2");
-            disk_says(w, "worker1", "Schedulable", "False", "DiskPressure");
+            set_disk_condition(w, "worker1", "Schedulable", "False", "DiskPressure");
             disk(w, "worker3")["allowScheduling"] = json!(false);
         },
         start,

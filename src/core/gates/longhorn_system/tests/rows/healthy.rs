@@ -5,7 +5,7 @@ use super::*;
 pub(super) const HEALTHY: &[Row] = &[
     ("B50: all whole", same, start, PASS, PASSED, DRAINABLE),
     ("B26: replicas = nodes = 3, all clean", same, start, PASS, PASSED, DRAINABLE),
-    ("cordon-only", same, cordon_only, PASS, PASSED, WHOLE),
+    ("cordon-only", same, cordon_only, PASS, PASSED, ALL_READY),
     (
         "Longhorn does not run on the target",
         |w| {
@@ -56,7 +56,7 @@ pub(super) const HEALTHY: &[Row] = &[
         "a full disk where nothing is to be placed",
         |w| {
             disk(w, "worker3")["allowScheduling"] = json!(false);
-            disk_says(w, "worker3", "Schedulable", "False", "DiskPressure");
+            set_disk_condition(w, "worker3", "Schedulable", "False", "DiskPressure");
         },
         start,
         PASS,
@@ -135,7 +135,7 @@ pub(super) const HEALTHY: &[Row] = &[
     (
         "a node that the settings ignore",
         |w| {
-            says(w, "worker3", "Ready", "False", "ManagerPodMissing");
+            set_node_condition(w, "worker3", "Ready", "False", "ManagerPodMissing");
             w.named(SourceId::Nodes, "worker3")["metadata"]["labels"] = json!({});
         },
         |c| c.settings.limits.ignore_nodes = vec!["worker3".to_owned()],
@@ -168,7 +168,7 @@ pub(super) const HEALTHY: &[Row] = &[
         cordon_only,
         PASS,
         PASSED,
-        WHOLE,
+        ALL_READY,
     ),
     (
         "B25: a replica on the target that was never used",

@@ -6,7 +6,7 @@ pub(super) const MOMENTS: &[Row] = &[
     (
         "handover: the target's own node and instance manager do not matter",
         |w| {
-            says(w, "worker2", "Ready", "False", "KubernetesNodeNotReady");
+            set_node_condition(w, "worker2", "Ready", "False", "KubernetesNodeNotReady");
             manager(w, "worker2")["status"]["currentState"] = json!("error");
             member(w, "worker2")["status"]["autoEvicting"] = json!(true);
         },
@@ -17,7 +17,7 @@ pub(super) const MOMENTS: &[Row] = &[
     ),
     (
         "handover: another node",
-        |w| says(w, "worker1", "Ready", "Unknown", ""),
+        |w| set_node_condition(w, "worker1", "Ready", "Unknown", ""),
         handover,
         BLOCK,
         Reason::LonghornNodeNotReady,
@@ -43,7 +43,7 @@ pub(super) const MOMENTS: &[Row] = &[
         "verify: no instance manager runs on a cordoned node",
         |w| {
             without_manager(w, "worker2");
-            says(w, "worker2", "Schedulable", "False", "KubernetesNodeCordoned");
+            set_node_condition(w, "worker2", "Schedulable", "False", "KubernetesNodeCordoned");
         },
         verify,
         PASS,
@@ -52,7 +52,7 @@ pub(super) const MOMENTS: &[Row] = &[
     ),
     (
         "verify: the node is not back",
-        |w| says(w, "worker2", "Ready", "False", "ManagerPodDown"),
+        |w| set_node_condition(w, "worker2", "Ready", "False", "ManagerPodDown"),
         verify,
         BLOCK,
         Reason::LonghornNodeNotReady,
@@ -60,13 +60,13 @@ pub(super) const MOMENTS: &[Row] = &[
     ),
     (
         "verify: others do not keep it cordoned",
-        |w| says(w, "worker1", "Ready", "False", "ManagerPodDown"),
+        |w| set_node_condition(w, "worker1", "Ready", "False", "ManagerPodDown"),
         verify,
         PASS,
         PASSED,
         "Longhorn says that worker2 is Ready",
     ),
-    ("settle: whole again", same, settle, PASS, PASSED, WHOLE),
+    ("settle: whole again", same, settle, PASS, PASSED, ALL_READY),
     (
         "settle: the target's instance manager does not start",
         |w| without_manager(w, "worker2"),
@@ -85,7 +85,7 @@ pub(super) const MOMENTS: &[Row] = &[
     ),
     (
         "settle: Longhorn has not seen the uncordon",
-        |w| says(w, "worker2", "Schedulable", "False", "KubernetesNodeCordoned"),
+        |w| set_node_condition(w, "worker2", "Schedulable", "False", "KubernetesNodeCordoned"),
         settle,
         BLOCK,
         Reason::LonghornNotSchedulable,
@@ -93,7 +93,7 @@ pub(super) const MOMENTS: &[Row] = &[
     ),
     (
         "settle: the target's disk did not come back",
-        |w| disk_says(w, "worker2", "Ready", "False", "NoDiskInfo"),
+        |w| set_disk_condition(w, "worker2", "Ready", "False", "NoDiskInfo"),
         settle,
         BLOCK,
         Reason::LonghornDiskNotReady,
@@ -101,7 +101,7 @@ pub(super) const MOMENTS: &[Row] = &[
     ),
     (
         "settle: the target's disk takes no replica",
-        |w| disk_says(w, "worker2", "Schedulable", "False", "DiskPressure"),
+        |w| set_disk_condition(w, "worker2", "Schedulable", "False", "DiskPressure"),
         settle,
         BLOCK,
         Reason::LonghornNotSchedulable,
@@ -109,7 +109,7 @@ pub(super) const MOMENTS: &[Row] = &[
     ),
     (
         "B45: settle, another node",
-        |w| says(w, "worker1", "Ready", "False", "ManagerPodDown"),
+        |w| set_node_condition(w, "worker1", "Ready", "False", "ManagerPodDown"),
         settle,
         BLOCK,
         Reason::LonghornNodeNotReady,

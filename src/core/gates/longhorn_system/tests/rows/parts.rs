@@ -5,7 +5,7 @@ use super::*;
 pub(super) const MEMBERS: &[Row] = &[
     (
         "B45: another node is not Ready to Longhorn",
-        |w| says(w, "worker3", "Ready", "False", "ManagerPodDown"),
+        |w| set_node_condition(w, "worker3", "Ready", "False", "ManagerPodDown"),
         start,
         BLOCK,
         Reason::LonghornNodeNotReady,
@@ -13,7 +13,7 @@ pub(super) const MEMBERS: &[Row] = &[
     ),
     (
         "the target is not Ready to Longhorn: its budget would never go",
-        |w| says(w, "worker2", "Ready", "False", "ManagerPodMissing"),
+        |w| set_node_condition(w, "worker2", "Ready", "False", "ManagerPodMissing"),
         start,
         BLOCK,
         Reason::LonghornNodeNotReady,
@@ -49,7 +49,7 @@ pub(super) const MEMBERS: &[Row] = &[
     ),
     (
         "another node's disk is not Ready",
-        |w| disk_says(w, "worker3", "Ready", "False", "NoDiskInfo"),
+        |w| set_disk_condition(w, "worker3", "Ready", "False", "NoDiskInfo"),
         start,
         BLOCK,
         Reason::LonghornDiskNotReady,
@@ -57,7 +57,7 @@ pub(super) const MEMBERS: &[Row] = &[
     ),
     (
         "the target's disk is not Ready: a reboot may cure it",
-        |w| disk_says(w, "worker2", "Ready", "False", "NoDiskInfo"),
+        |w| set_disk_condition(w, "worker2", "Ready", "False", "NoDiskInfo"),
         start,
         WARN,
         Reason::LonghornDiskNotReady,
@@ -73,7 +73,7 @@ pub(super) const MEMBERS: &[Row] = &[
     ),
     (
         "B31: a full disk",
-        |w| disk_says(w, "worker3", "Schedulable", "False", "DiskPressure"),
+        |w| set_disk_condition(w, "worker3", "Schedulable", "False", "DiskPressure"),
         start,
         WARN,
         Reason::LonghornNotSchedulable,
@@ -201,6 +201,6 @@ pub(super) const MANAGERS: &[Row] = &[
         cordon_only,
         PASS,
         PASSED,
-        WHOLE,
+        ALL_READY,
     ),
 ];

@@ -12,7 +12,7 @@ pub(super) const HANDOVER: &[Row] = &[
         },
         PASS,
         PASSED,
-        FINE,
+        PASS_MESSAGE,
     ),
     (
         "with a replacement that has no place",
@@ -25,7 +25,7 @@ pub(super) const HANDOVER: &[Row] = &[
         },
         PASS,
         PASSED,
-        FINE,
+        PASS_MESSAGE,
     ),
     (
         "a copy elsewhere has failed too",
@@ -79,7 +79,7 @@ pub(super) const HANDOVER: &[Row] = &[
         },
         PASS,
         PASSED,
-        FINE,
+        PASS_MESSAGE,
     ),
     (
         "B33: stuck in attaching after the drain",
@@ -111,12 +111,12 @@ pub(super) const HANDOVER: &[Row] = &[
         },
         PASS,
         PASSED,
-        FINE,
+        PASS_MESSAGE,
     ),
 ];
 
 pub(super) const SETTLE: &[Row] = &[
-    ("whole again", |w| w.at(Moment::Settle), PASS, PASSED, FINE),
+    ("whole again", |w| w.at(Moment::Settle), PASS, PASSED, PASS_MESSAGE),
     (
         "the target's copy is still failed",
         |w| {

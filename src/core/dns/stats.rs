@@ -1,0 +1,96 @@
+//! Numbers of ready endpoints at instants, added up to lengths of time.
+
+use jiff::Timestamp;
+
+use crate::api::Time;
+use crate::api::record::{DnsEvent, DnsRecord};
+use crate::facts::{EndpointSlice, Source};
+
+/// Milliseconds.
+const SECOND: i64 = 1000;
+/// A number holds for as long as a gate would believe it, in milliseconds.
+const MAX_SAMPLE_AGE: i64 = EndpointSlice::SPEC.max_age_seconds * SECOND;
+
+/// A record that is being added to. Lengths are in milliseconds, and come on top of the record's seconds.
+#[derive(Debug, Clone)]
+pub(super) struct DnsStats {
+    record: DnsRecord,
+    /// Up to when it is counted, and the number then.
+    until: Timestamp,
+    ready: Option<i64>,
+    zero: i64,
+    unknown: i64,
+    unwatched: i64,
+    /// Counted as watched since the watch last said something.
+    unconfirmed: i64,
+}
+
+impl DnsStats {
+    /// Goes on from what a record has. What happened since it was written is not known.
+    pub(super) fn resume(written: Option<&DnsRecord>, now: Timestamp) -> Self {
+        let record = written.cloned().unwrap_or_default();
+        let until = record.counted_until.as_ref().and_then(Time::instant).map_or(now, |until| until.min(now));
+        Self { record, until, ready: None, zero: 0, unknown: 0, unwatched: 0, unconfirmed: 0 }
+    }
+
+    /// So many are ready now; none: it could not be read. `watched`: a watch was at work since the last number.
+    pub(super) fn add_sample(&mut self, ready: Option<i64>, watched: bool, now: Timestamp) {
+        let elapsed = (now.as_millisecond() - self.until.as_millisecond()).max(0);
+        if self.ready.is_some() && ready.is_some() && elapsed <= MAX_SAMPLE_AGE {
+            *(if watched { &mut self.unconfirmed } else { &mut self.unwatched }) += elapsed;
+            self.zero += if self.ready == Some(0) { elapsed } else { 0 };
+        } else if elapsed > 0 {
+            self.unknown += elapsed;
+            self.event(None);
+        }
+        (self.until, self.ready) = (now, ready);
+        self.event(ready);
+        if let Some(ready) = ready {
+            let record = &mut self.record;
+            let changed = record.last_ready.replace(ready).is_some_and(|last| last != ready);
+            record.changes = record.changes.saturating_add(changed.into());
+            record.min_ready = Some(record.min_ready.map_or(ready, |min| min.min(ready)));
+        }
+    }
+
+    /// The watch was at work until now, and told of no change.
+    pub(super) fn watched_until(&mut self, now: Timestamp) {
+        self.add_sample(self.ready, true, now);
+        self.confirm_watch();
+    }
+
+    /// The watch said something: it was alive.
+    pub(super) const fn confirm_watch(&mut self) {
+        self.unconfirmed = 0;
+    }
+
+    /// The watch was dead, perhaps since its last word.
+    pub(super) fn discount_watch(&mut self) {
+        self.unwatched += std::mem::take(&mut self.unconfirmed);
+    }
+
+    fn event(&mut self, ready: Option<i64>) {
+        let DnsRecord { events, events_left_out, .. } = &mut self.record;
+        if events.last().is_none_or(|last| last.ready != ready) {
+            events.push(DnsEvent { at: Time::from(self.until), ready });
+        }
+        if events.len() > 2 * DnsRecord::EVENTS_AT_EACH_END {
+            events.remove(DnsRecord::EVENTS_AT_EACH_END);
+            *events_left_out = events_left_out.saturating_add(1);
+        }
+    }
+
+    pub(super) fn record(&self) -> DnsRecord {
+        let rounded_up = |seconds: i64, more: i64| seconds.saturating_add((more + SECOND - 1) / SECOND);
+        let record = self.record.clone();
+        DnsRecord {
+            // The shortest outage is one.
+            zero_ready_seconds: rounded_up(record.zero_ready_seconds, self.zero).max(record.had_outage().into()),
+            unknown_seconds: rounded_up(record.unknown_seconds, self.unknown),
+            // Rounded down: each renewal of a watch takes a few milliseconds.
+            unwatched_seconds: record.unwatched_seconds.saturating_add(self.unwatched / SECOND),
+            counted_until: Some(Time::from(self.until)),
+            ..record
+        }
+    }
+}

@@ -1,0 +1,42 @@
+//! Family `rights`: what maint was refused.
+
+use super::{CheckResult, Family, FamilyId, Input};
+use crate::api::{Evidence, Reason, SourceId, Status};
+use crate::facts::{FailureKind, Observation, spec_of};
+
+/// The row of this family.
+pub(super) const FAMILY: Family = Family {
+    id: FamilyId::Permissions,
+    doc: "what maint itself may read",
+    reads: &[SourceId::Nodes, SourceId::DaemonSets, SourceId::KuredPods, SourceId::Maintenances],
+    check,
+};
+
+fn check(input: &Input<'_>) -> Vec<CheckResult> {
+    let facts = input.facts;
+    let mut results = Vec::new();
+    check_forbidden(SourceId::Nodes, &facts.nodes, &mut results);
+    check_forbidden(SourceId::DaemonSets, &facts.daemon_sets, &mut results);
+    check_forbidden(SourceId::KuredPods, &facts.kured_pods, &mut results);
+    check_forbidden(SourceId::Maintenances, &facts.maintenances, &mut results);
+    if results.is_empty() {
+        results.push(CheckResult::pass("nothing that was asked for was refused"));
+    }
+    results
+}
+
+fn check_forbidden<T>(source: SourceId, observation: &Observation<T>, results: &mut Vec<CheckResult>) {
+    let Observation::Failed { kind: FailureKind::Forbidden, detail, .. } = observation else { return };
+    let resource = spec_of(source).map_or(source.as_str().to_owned(), |spec| {
+        if spec.group.is_empty() { spec.resource.to_owned() } else { format!("{}.{}", spec.resource, spec.group) }
+    });
+    results.push(
+        CheckResult::new(
+            Status::Unknown,
+            Some(Reason::ObservationFailed),
+            format!("the right to list {resource} is missing: {detail}"),
+        )
+        .with(Evidence::new(source.as_str(), "list", "forbidden", "a list"))
+        .help(format!("kubectl auth can-i list {resource} -A   asks for it; ClusterRole maint-viewer has it")),
+    );
+}

@@ -1,0 +1,73 @@
+//! Pods that are put on the node again after their eviction.
+
+use super::*;
+
+/// A StatefulSet that tolerates the cordon puts its pod on the node again and again: each of them goes by an eviction of
+/// its own, later and later.
+#[test]
+fn rescheduled_pod_is_evicted_with_growing_backoff() {
+    let tolerates = json!({"tolerations": [{"operator": "Exists"}]});
+    let one = |uid: &str| pod_document("a", json!({"metadata": {"uid": uid}, "spec": tolerates}));
+    let mut history = EvictionHistory::default();
+    let (mut at, mut uid) = (0, "u0".to_owned());
+    for (turn, pause) in [0, 5, 10, 20, 40, 60, 60].into_iter().enumerate() {
+        let cluster = cluster(vec![one(&uid), web("b")], vec![]);
+        if pause > 0 {
+            let found = decide(&cluster, &history, at + pause - 1);
+            let count = if turn == 1 { "once".to_owned() } else { format!("{turn} times") };
+            let why = "it tolerates the cordon: take that toleration away, scale it down, or leave it here by a rule";
+            let expected = format!("[b] a is on the node again after its eviction: evicted {count}, and {why}");
+            assert_eq!(describe(&found), expected, "turn {turn}");
+            assert_eq!(found.wake_at, Some(later(at + pause)), "turn {turn}");
+        }
+        at += pause;
+        let found = decide(&cluster, &history, at);
+        let eviction = found.send.iter().find(|one| one.name == "a").expect("it is asked");
+        assert_eq!(eviction.uid, uid, "turn {turn}");
+        history.record(result_for(&found, "a", EvictionResponse::Accepted, at));
+        uid = format!("u{}", turn + 1);
+    }
+    let elsewhere = pod_document("a", json!({"metadata": {"namespace": "other"}}));
+    assert_eq!(describe(&decide(&cluster(vec![elsewhere], vec![]), &history, at)), "[a] ", "another of that name");
+}
+
+/// A Deployment that tolerates the cordon does the same under new names: those it had here go without a pause, and those
+/// that it puts in their place wait, longer each time.
+#[test]
+fn backoff_applies_to_replacements_with_new_names() {
+    let one = |name: &str, made: i64| {
+        pod_document(
+            name,
+            json!({"metadata": {"creationTimestamp": later(made).to_string()}, "spec": {"tolerations": [{"operator": "Exists"}]}}),
+        )
+    };
+    let mut history = EvictionHistory::default();
+    let first = decide(&cluster(vec![one("web-a", -60), one("web-b", -30)], vec![]), &history, 0);
+    assert_eq!(describe(&first), "[web-a web-b] ");
+    history.record(result_for(&first, "web-a", EvictionResponse::Accepted, 0));
+    let second = decide(&cluster(vec![one("web-b", -30)], vec![]), &history, 1);
+    assert_eq!(describe(&second), "[web-b] ", "it was here when the first one went");
+    history.record(result_for(&second, "web-b", EvictionResponse::Accepted, 1));
+    let why = "it tolerates the cordon: take that toleration away, scale it down, or leave it here by a rule";
+    let mut at = 1;
+    for (turn, pause) in [10, 20, 40, 60, 60].into_iter().enumerate() {
+        let name = format!("web-{turn}");
+        let again = cluster(vec![one(&name, at + 1)], vec![]);
+        let early = decide(&again, &history, at + pause - 1);
+        let expected =
+            format!("[] {name} is on the node again after its eviction: evicted {} times, and {why}", turn + 2);
+        assert_eq!(describe(&early), expected, "turn {turn}");
+        at += pause;
+        let found = decide(&again, &history, at);
+        assert_eq!(describe(&found), format!("[{name}] "), "turn {turn}");
+        history.record(result_for(&found, &name, EvictionResponse::Accepted, at));
+    }
+    // A rule leaves it.
+    let rule = settings("[[drain.rules]]\nname = \"stays\"\npods = \"app=web\"\nthen = \"skip\"\n");
+    let left = decide_with(&cluster(vec![one("web-x", at + 1)], vec![]), &rule, &history, at + 1);
+    assert_eq!((describe(&left).as_str(), left.waiting.len()), ("[] ", 0));
+    // A pod of another controller is none of its successors.
+    let mut other = one("api-a", at + 1);
+    other["metadata"]["ownerReferences"][0]["uid"] = json!("uid-api");
+    assert_eq!(describe(&decide(&cluster(vec![other], vec![]), &history, at + 1)), "[api-a] ");
+}

@@ -1,0 +1,132 @@
+//! Databases that the settings name by the labels of their pods.
+
+use std::collections::BTreeMap;
+
+use super::super::support::listing::read_built_in;
+use super::super::{Draft, GateInput};
+use crate::api::{Evidence, GateId, Moment, Reason, SourceId, Status, Strategy};
+use crate::config::Database;
+use crate::facts::Pod;
+
+const READY: &str = "Ready instances";
+const ELSEWHERE: &str = "Ready instances on other nodes";
+
+/// Judges all of them.
+pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>) {
+    if input.settings.databases.is_empty() {
+        return;
+    }
+    let pods = read_built_in(draft, SourceId::DatabasePods, &input.facts.database_pods);
+    let Some(pods) = pods.filter(|pods| pods.complete) else { return };
+    for database in &input.settings.databases {
+        let selected_pods = pods.items.iter().copied().filter(|pod| {
+            let selected =
+                pod.metadata.namespace == database.namespace && database.pods.selector().matches(&pod.metadata.labels);
+            // Charts give their backup Jobs the labels of the database.
+            selected && !pod.is_controlled_by("Job") && !pod.is_finished()
+        });
+        // By name, since a pod that two entries select is listed twice.
+        let instances: BTreeMap<&String, &Pod> = selected_pods.map(|pod| (&pod.metadata.name, pod)).collect();
+        check_database(draft, input, database, &instances.into_values().collect::<Vec<_>>());
+    }
+}
+
+fn check_database(draft: &mut Draft<'_>, input: &GateInput<'_>, database: &Database, pods: &[&Pod]) {
+    let (object, all) = (format!("database {} in {}", database.pods, database.namespace), database.instances);
+    if pods.is_empty() && input.moment == Moment::Start {
+        // A slip in the labels would protect nothing, for ever.
+        let message = format!("{object} has no pod at all: is its entry under [[databases]] right?");
+        draft.unknown(Reason::DatabaseIncomplete, message, Evidence::new(&object, READY, "0", format!(">= {all}")));
+        return;
+    }
+    let is_here = |pod: &&Pod| pod.node_name.as_deref() == Some(input.target);
+    let ready = pods.iter().filter(|pod| pod.is_ready()).count();
+    let goes_down = input.strategy == Strategy::Drain && pods.iter().all(|pod| is_here(pod) || !pod.is_ready());
+    let before = |field: &str| count_at_start(input, &object, field);
+    let mut report = |blocks: bool, reason, field: &str, count: usize, wanted: usize| {
+        let message = format!("{object} has {count} {field}, wanted {wanted}");
+        let evidence = vec![Evidence::new(&object, field, count.to_string(), format!(">= {wanted}"))];
+        draft.add(if blocks { Status::Block } else { Status::Warn }, reason, message, None, evidence);
+    };
+    match input.moment {
+        Moment::Start if ready < all => report(pods.iter().any(is_here), Reason::DatabaseIncomplete, READY, ready, all),
+        Moment::Start if goes_down => report(false, Reason::DatabaseGoesDown, ELSEWHERE, 0, 1),
+        Moment::Handover if goes_down && all > 1 => {
+            let known_at_start = before(ELSEWHERE).is_some() || before(READY) == Some(0);
+            report(!known_at_start, Reason::DatabaseIncomplete, ELSEWHERE, 0, 1);
+        }
+        Moment::Settle if ready < all => {
+            report(before(READY).is_none_or(|then| ready < then), Reason::DatabaseIncomplete, READY, ready, all);
+        }
+        _ => {}
+    }
+}
+
+/// A count that was too low when the run began already.
+fn count_at_start(input: &GateInput<'_>, object: &str, field: &str) -> Option<usize> {
+    let findings = input.run?.baseline.iter().filter(|finding| finding.gate == GateId::Databases);
+    findings
+        .flat_map(|finding| &finding.evidence)
+        .find(|one| one.object == object && one.field == field)?
+        .value
+        .parse()
+        .ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::super::GATE;
+    use super::*;
+    use crate::config::Settings;
+    use crate::facts::Observation;
+    use crate::gates::RunContext;
+    use crate::gates::support::drain::testing::pod;
+    use crate::gates::testing::{Case, World};
+
+    /// A database of three with Ready pods on the workers of these numbers, each listed twice; `x` is one that is not
+    /// Ready, on the target.
+    fn case(places: &str) -> Case {
+        let mut world = World::healthy();
+        for (index, place) in places.char_indices() {
+            let mut pod = pod(&format!("db-{index}"));
+            match place {
+                'x' => pod["status"]["conditions"] = json!([]),
+                _ => pod["spec"]["nodeName"] = json!(format!("worker{place}")),
+            }
+            world.of(SourceId::DatabasePods).extend([pod.clone(), pod]);
+        }
+        let text = "databases = [{ namespace = 'shop', pods = 'app=web', instances = 3 }]";
+        Case { settings: Settings::parse(text, "f").expect("settings"), ..world.case() }
+    }
+
+    #[test]
+    fn ready_pods_are_counted_at_each_moment() {
+        // At the start, later, when that is, and the answers then.
+        let rows = [
+            ("123", "13", Moment::Handover, Status::Pass, Status::Pass),
+            ("123", "", Moment::Handover, Status::Pass, Status::Block),
+            ("222", "", Moment::Handover, Status::Warn, Status::Warn),
+            ("", "", Moment::Handover, Status::Unknown, Status::Warn),
+            ("123", "1x3", Moment::Settle, Status::Pass, Status::Block),
+            ("12", "123", Moment::Settle, Status::Block, Status::Pass),
+            ("13", "13", Moment::Settle, Status::Warn, Status::Warn),
+            ("13", "1", Moment::Settle, Status::Warn, Status::Block),
+        ];
+        for (before, later, moment, first, second) in rows {
+            let start = case(before).evaluate(&GATE);
+            assert_eq!(start.status, first, "{before}: {start:?}");
+            let run = Some(RunContext { baseline: vec![start], ..RunContext::default() });
+            let finding = Case { moment, run, ..case(later) }.evaluate(&GATE);
+            assert_eq!(finding.status, second, "{before}, then {later}: {finding:?}");
+        }
+    }
+
+    #[test]
+    fn pods_that_were_not_read_are_unknown() {
+        let mut case = case("123");
+        case.facts.database_pods = Observation::NotAsked;
+        assert_eq!(case.evaluate(&GATE).status, Status::Unknown);
+    }
+}

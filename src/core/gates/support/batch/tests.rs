@@ -1,0 +1,166 @@
+//! All nodes at once get word for word what each gets when it is asked alone.
+
+use serde_json::{Value, json};
+
+use super::super::drain::testing::{budget, daemon, daemon_set, pod};
+use super::*;
+use crate::api::SourceId::{self, *};
+use crate::gates::testing::longhorn::{instance_manager, instance_manager_budget, longhorn_attachment, longhorn_node};
+use crate::gates::testing::*;
+use crate::matrix::{Cell, CellVerdict};
+
+/// Rows bend something at `w1`; the last two are the samples.
+const WORKERS: [&str; 6] = ["w1", "w10", "w2", "w3", "w4", "w5"];
+
+fn on(node: &str, mut pod: Value) -> Value {
+    pod["spec"]["nodeName"] = json!(node);
+    pod
+}
+
+fn volume(world: &mut World, name: &str, attached_to: &str, replica_nodes: &[&str]) {
+    world.of(LonghornVolumes).push(longhorn_volume(name, replica_nodes.len(), attached_to));
+    world.of(LonghornReplicas).extend(replica_nodes.iter().map(|node| longhorn_replica(name, node)));
+    world.of(LonghornEngines).push(longhorn_engine(name, replica_nodes));
+}
+
+fn world() -> World {
+    let mut world = World::healthy().with_kured().with_longhorn();
+    for (name, number) in WORKERS.into_iter().zip(1..) {
+        let mut worker = node(name);
+        worker["metadata"]["labels"] = json!({});
+        worker["status"]["conditions"].as_array_mut().expect("a list").pop();
+        worker["status"]["addresses"][0]["address"] = json!(format!("10.0.1.{number}"));
+        world.of(Nodes).push(worker);
+        world.of(Leases).push(node_lease(name, 5));
+        world.of(KuredPods).push(kured_pod(name));
+        world.of(LonghornNodes).push(longhorn_node(name));
+        world.of(LonghornInstanceManagers).push(instance_manager(name, &[]));
+        world.of(PodDisruptionBudgets).push(instance_manager_budget(name));
+        world.of(TargetPods).push(on(name, pod(name)));
+        world.of(NetworkAgentPods).push(on(name, daemon(name, "cilium")));
+    }
+    let mut agents = daemon_set("cilium");
+    agents["spec"]["selector"] = json!({"matchLabels": {"k8s-app": "cilium"}});
+    agents["metadata"]["generation"] = json!(1);
+    agents["status"]["observedGeneration"] = json!(1);
+    agents["status"]["updatedNumberScheduled"] = json!(3);
+    world.of(DaemonSets).push(agents);
+    volume(&mut world, "v", "w3", &["w1", "w2"]);
+    world
+}
+
+fn case(world: &mut World, at_w1: CellVerdict) -> Case {
+    let mut case = world.case();
+    let mut matrix = healthy_matrix();
+    for (server, node) in NODES.into_iter().flat_map(|server| WORKERS.map(|node| (server, node))) {
+        let verdict = if node == "w1" { at_w1 } else { CellVerdict::Green };
+        matrix.cells.push(Cell { server: server.into(), node: node.into(), verdict, ..matrix.cells[1].clone() });
+    }
+    case.facts.matrix = Observation::Known { value: matrix, at: now() };
+    case
+}
+
+fn targets() -> Vec<String> {
+    NODES.into_iter().chain(WORKERS).map(str::to_owned).collect()
+}
+
+fn assert_same_findings(row: &str, mut case: Case) -> Vec<Vec<Finding>> {
+    let Case { facts, settings, scope, moment, trigger, now, .. } = &mut case;
+    let batch = BatchEvaluation { settings, scope, moment: *moment, trigger: *trigger, now: *now };
+    let results = batch.findings(facts, &targets());
+    for (target, together) in targets().iter().zip(&results) {
+        let alone = evaluate(&batch.input(facts, target));
+        assert_eq!(together.len(), alone.len(), "{row}, {target}");
+        for (together, alone) in together.iter().zip(&alone) {
+            assert_eq!(together, alone, "{row}, {target}");
+        }
+    }
+    results
+}
+
+fn maintenance(phase: &str) -> Value {
+    json!({"metadata": {"name": "r"}, "spec": {"nodeName": "w1"}, "status": {"phase": phase, "window": {"opening": "always-2026-11-30"}}})
+}
+
+fn w1(world: &mut World, source: SourceId) -> &mut Value {
+    world.named(source, "w1")
+}
+
+#[rustfmt::skip]
+const ROWS: &[(&str, fn(&mut World))] = &[
+    ("not Ready", |w| w1(w, Nodes)["status"]["conditions"][0]["status"] = json!("False")),
+    ("under pressure", |w| w1(w, Nodes)["status"]["conditions"][1]["status"] = json!("True")),
+    ("cordoned", |w| w1(w, Nodes)["spec"]["unschedulable"] = json!(true)),
+    ("to be deleted", |w| w1(w, Nodes)["spec"]["taints"] = json!([{"key": "ToBeDeleted", "effect": "NoSchedule"}])),
+    ("malformed", |w| w1(w, Nodes)["status"] = json!(1)),
+    ("on hold", |w| w1(w, Nodes)["metadata"]["annotations"] = json!({"maint.dev/hold": r#"{"by":"b","reason":"r"}"#})),
+    ("an old Lease", |w| *w1(w, Leases) = node_lease("w1", 900)),
+    ("in flight", |w| w.of(Maintenances).push(maintenance("Draining"))),
+    ("tried", |w| w.of(Maintenances).push(maintenance("Cancelled"))),
+    ("has the lock", |w| w.named(DaemonSets, "kured")["metadata"]["annotations"] = json!({"weave.works/kured-node-lock": r#"{"nodeID":"w1"}"#})),
+    ("another kured", |w| w.named(KuredPods, "kured-w1")["metadata"]["labels"]["controller-revision-hash"] = json!("x")),
+    ("has all DNS", |w| *w.of(EndpointSlices) = vec![dns_slice(&[dns_endpoint("a", "w1"), dns_endpoint("b", "w1")])]),
+    ("a sick agent", |w| w1(w, NetworkAgentPods)["status"]["conditions"][0]["status"] = json!("False")),
+    ("agents need it", |w| w.named(DaemonSets, "cilium")["spec"]["template"]["spec"]["containers"][0]["env"] = json!([{"name": "KUBERNETES_SERVICE_HOST", "value": "10.0.1.1"}])),
+    ("a bare pod", |w| w1(w, TargetPods)["metadata"]["ownerReferences"] = json!([])),
+    ("a malformed pod", |w| w1(w, TargetPods)["spec"] = json!(1)),
+    ("a mover", |w| {
+        w1(w, TargetPods)["metadata"]["labels"] = json!({"k8upjob": "true"});
+        w1(w, TargetPods)["metadata"]["ownerReferences"][0]["kind"] = json!("Job");
+    }),
+    ("a budget", |w| w.of(PodDisruptionBudgets).push(budget("web", 6, 6, 6))),
+    ("a database", |w| {
+        w.of(CnpgClusters).push(json!({"metadata": {"name": "db", "namespace": "shop"}, "spec": {"instances": 1}, "status": {"currentPrimary": "db-1"}}));
+        w.of(CnpgPods).push(on("w1", pod("db-1")));
+    }),
+    ("an only copy", |w| volume(w, "only", "w2", &["w1"])),
+    ("degraded", |w| w.named(LonghornVolumes, "v")["status"]["robustness"] = json!("degraded")),
+    ("engine v2", |w| w.named(LonghornVolumes, "v")["spec"]["dataEngine"] = json!("v2")),
+    ("shared", |w| w.named(LonghornVolumes, "v")["spec"]["accessMode"] = json!("rwx")),
+    ("purging", |w| w.named(LonghornEngines, "v-e-0")["status"]["purgeStatus"] = json!({"a": {"isPurging": true}})),
+    ("by hand", |w| w.of(LonghornAttachments).push(longhorn_attachment("v", "longhorn-api", "w1"))),
+    ("a snapshot", |w| w.of(LonghornAttachments).push(longhorn_attachment("v", "snapshot-controller", "w1"))),
+    ("a sick manager", |w| w.named(LonghornInstanceManagers, "instance-manager-w1")["status"]["currentState"] = json!("error")),
+    ("a foreign engine", |w| *w.named(LonghornInstanceManagers, "instance-manager-w1") = instance_manager("w1", &["v-e-0"])),
+    ("evicting", |w| w1(w, LonghornNodes)["spec"]["evictionRequested"] = json!(true)),
+    ("no node of Longhorn", |w| w1(w, LonghornNodes)["metadata"]["name"] = json!("other")),
+];
+
+#[test]
+fn batch_matches_per_node_evaluation() {
+    let healthy = assert_same_findings("healthy", case(&mut world(), CellVerdict::Green));
+    for (row, mutate) in ROWS {
+        let mut world = world();
+        mutate(&mut world);
+        assert!(assert_same_findings(row, case(&mut world, CellVerdict::Green)) != healthy, "{row} bends nothing");
+        let variants: [fn(&mut Case); 4] = [
+            |case| case.settings.limits.max_unavailable = 2,
+            |case| case.settings.limits.ignore_nodes = vec!["w1".to_owned()],
+            |case| case.settings.gates = [(GateId::NodesReady, Policy::Warn), (GateId::Backups, Policy::Off)].into(),
+            |case| case.moment = Moment::Handover,
+        ];
+        for configure in variants {
+            let mut case = case(&mut world, CellVerdict::Broken);
+            configure(&mut case);
+            assert_same_findings(row, case);
+        }
+    }
+}
+
+#[test]
+fn cluster_wide_gates_are_evaluated_together() {
+    let case = case(&mut world(), CellVerdict::Green);
+    let Case { facts, settings, scope, moment, trigger, now, .. } = &case;
+    let batch = BatchEvaluation { settings, scope, moment: *moment, trigger: *trigger, now: *now };
+    let together = batch.evaluate_together(facts, &targets(), &mut []);
+    for gate in GATES.iter().filter(|gate| gate.id != GateId::Target) {
+        let walks =
+            [Leases, LonghornVolumes, NetworkAgentPods, Matrix].iter().any(|source| gate.reads.contains(source));
+        assert!(!walks || together.contains(&gate.id), "{}", gate.id);
+    }
+}
+
+#[test]
+fn only_complete_names_are_replaced() {
+    assert_eq!(replace_node_name("w1, w10 and kured-w1 (w1): w1", "w1", "n"), "n, w10 and kured-w1 (n): n");
+}

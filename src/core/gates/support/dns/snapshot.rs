@@ -1,0 +1,73 @@
+//! What one look shows of DNS, in a form on which later changes of slices can be counted without another look.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+
+use super::{
+    EndpointState, RawEndpoint, group_by_pod, ready_dns_endpoints, services, slice_endpoints, slices, state_on_node,
+};
+use crate::api::names::LABEL_SERVICE_NAME;
+use crate::api::{GateId, Moment, SourceId, Strategy, Trigger};
+use crate::config::{Scope, Settings};
+use crate::facts::{EndpointSlice, Facts};
+use crate::gates::support::listing::read_built_in;
+use crate::gates::{Draft, GateInput};
+
+/// Who answers DNS, by one look.
+#[derive(Debug, Clone)]
+pub(crate) struct DnsSnapshot {
+    /// The slices of the DNS Services.
+    pub slices: Vec<EndpointSlice>,
+    /// Names of those Services; none where pods are counted instead.
+    services: BTreeSet<String>,
+    /// Nodes that are down while an endpoint on them still says ready.
+    down: BTreeSet<String>,
+    /// Endpoints that counted.
+    ready: usize,
+}
+
+impl DnsSnapshot {
+    /// None where the number cannot be told for certain.
+    pub(crate) fn of(facts: &Facts, settings: &Settings, now: Timestamp) -> Option<Self> {
+        // The count depends on no node and no scope.
+        let (strategy, moment, trigger) = (Strategy::CordonOnly, Moment::Settle, Trigger::Manual);
+        let scope = &Scope { name: String::new(), strategy, reboots: false };
+        let input = &GateInput { facts, settings, target: "", scope, strategy, moment, trigger, run: None, now };
+        let ready = ready_dns_endpoints(input)?;
+        let draft = &mut Draft::new(GateId::CorednsReplicas, input);
+        let services = services(draft, input)?;
+        let slices = slices(draft, input, &services)?.items;
+        let nodes = read_built_in(draft, SourceId::Nodes, &facts.nodes)?;
+        let leases = read_built_in(draft, SourceId::Leases, &facts.leases)?;
+        let serving = slices.iter().flat_map(|slice| slice_endpoints(slice)).filter(|found| found.fault.is_none());
+        let is_down = |node: &&str| !matches!(state_on_node(input, node, &nodes, &leases), EndpointState::ReadyOn(_));
+        Some(Self {
+            down: serving.filter_map(|found| found.node).filter(is_down).map(str::to_owned).collect(),
+            services: services.items.iter().map(|service| service.metadata.name.clone()).collect(),
+            slices: slices.into_iter().cloned().collect(),
+            ready,
+        })
+    }
+
+    /// Whether an endpoint that says ready was not counted because of its node.
+    pub(crate) fn has_endpoint_on_down_node(&self) -> bool {
+        !self.down.is_empty()
+    }
+
+    /// Whether a slice is one of the DNS Services.
+    pub(crate) fn covers(&self, slice: &EndpointSlice) -> bool {
+        slice.metadata.labels.get(LABEL_SERVICE_NAME).is_some_and(|name| self.services.contains(name))
+    }
+
+    /// How many endpoints count if the slices are these, and the nodes as they were.
+    pub(crate) fn ready_with<'a>(&self, slices: impl Iterator<Item = &'a EndpointSlice>) -> usize {
+        if self.services.is_empty() {
+            return self.ready;
+        }
+        let found: Vec<RawEndpoint<'_>> = slices.filter(|slice| self.covers(slice)).flat_map(slice_endpoints).collect();
+        let serves =
+            |one: &&RawEndpoint<'_>| one.fault.is_none() && one.node.is_some_and(|node| !self.down.contains(node));
+        group_by_pod(&found).iter().filter(|same| same.iter().all(serves)).count()
+    }
+}

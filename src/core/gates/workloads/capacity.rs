@@ -1,0 +1,67 @@
+//! Whether the node's pods fit on the others: an estimate by requests, node selectors and taints.
+
+use std::cmp::Reverse;
+use std::collections::BTreeMap;
+
+use super::super::support::follow_up::{is_small_cluster, needs_capacity};
+use super::super::support::nodes;
+use super::super::{Draft, GateInput};
+use super::impact::read_or_warn;
+use crate::api::{Evidence, Reason, SourceId};
+use crate::facts::{Node, Pod, PodRequirements, Resources, Taint};
+
+/// Places the pods, the largest first and each where it leaves least, and tells those that are left over. None where it
+/// cannot be counted.
+pub(super) fn check<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: Vec<&Pod>) -> Option<()> {
+    let to_place = moving.into_iter().filter(|pod| needs_capacity(pod));
+    let mut to_place: Vec<(&Pod, &PodRequirements)> =
+        to_place.map(|pod| Some((pod, pod.demand.as_ref()?))).collect::<Option<_>>()?;
+    if to_place.is_empty() {
+        return Some(());
+    }
+    let mut free = free_capacity(draft, input)?;
+    to_place.sort_by_key(|(_, demand)| Reverse((demand.requests.bytes, demand.requests.millicores)));
+    for (pod, demand) in to_place {
+        let fitting = free.values_mut().filter(|(node, left)| admits(node, demand) && left.can_fit(demand.requests));
+        if let Some((_, left)) = fitting.min_by_key(|(_, left)| left.bytes) {
+            *left = left.combine(demand.requests, u64::saturating_sub);
+            continue;
+        }
+        let name = pod.metadata.full_name();
+        let message = format!("pod {name} ({}) has room on no other node", demand.requests);
+        let evidence = Evidence::new(format!("Pod {name}"), "other nodes with room for it", "0", ">= 1");
+        draft.warn(Reason::NoRoomElsewhere, message, evidence);
+    }
+    Some(())
+}
+
+/// The other nodes that take pods, with what nobody has requested of them.
+fn free_capacity<'a>(
+    draft: &mut Draft<'a>,
+    input: &'a GateInput<'a>,
+) -> Option<BTreeMap<&'a str, (&'a Node, Resources)>> {
+    if !is_small_cluster(input.facts, input.settings) {
+        return None;
+    }
+    let mut free = BTreeMap::new();
+    for node in read_or_warn(draft, input, SourceId::Nodes, &input.facts.nodes)? {
+        if node.metadata.name != input.target && !node.is_cordoned() && nodes::not_ready(node).is_none() {
+            free.insert(node.metadata.name.as_str(), (node, node.allocatable?));
+        }
+    }
+    for pod in read_or_warn(draft, input, SourceId::OtherPods, &input.facts.other_pods)? {
+        let node = pod.node_name.as_deref().filter(|_| !pod.is_finished());
+        if let Some((_, left)) = node.and_then(|node| free.get_mut(node)) {
+            *left = left.combine(pod.demand.as_ref()?.requests, u64::saturating_sub);
+        }
+    }
+    Some(free)
+}
+
+fn admits(node: &Node, demand: &PodRequirements) -> bool {
+    let is_tolerated = |taint: &Taint| {
+        taint.effect == "PreferNoSchedule" || demand.tolerated.iter().any(|key| key.is_empty() || *key == taint.key)
+    };
+    node.taints.iter().all(is_tolerated)
+        && demand.node_selector.iter().all(|(key, value)| node.metadata.labels.get(key) == Some(value))
+}

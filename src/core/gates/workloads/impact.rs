@@ -1,0 +1,152 @@
+//! What the cluster lacks while the node's pods are away. All of it only warns.
+
+#[cfg(test)]
+mod tests;
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::super::support::reading::required;
+use super::super::{Draft, GateInput};
+use super::capacity;
+use crate::api::{Evidence, GateId, Reason, SourceId, Status, names};
+use crate::config::Then;
+use crate::drain::DrainView;
+use crate::facts::{Listed, Node, Pod};
+
+/// Tells it all. False where room was in question and could not be counted.
+pub(super) fn report<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, view: &DrainView<'a>) -> bool {
+    let target_pods: Vec<&Pod> = view.entries.iter().map(|entry| entry.pod).collect();
+    webhooks(draft, input, &target_pods);
+    identity_providers(draft, input, &target_pods);
+    jobs(draft, input, view);
+    // What names this node itself is told by the drain's plan.
+    let can_move = |pod: &&Pod| {
+        pod.placement.pinned_to.is_empty() || pod.placement.pinned_to.iter().any(|node| node != input.target)
+    };
+    let mut moving: Vec<&Pod> = view.to_evict().map(|entry| entry.pod).filter(can_move).collect();
+    local_volumes(draft, input, &mut moving);
+    capacity::check(draft, input, moving).is_some()
+}
+
+/// A whole list, or a warning that there is none: as under policy `warn`, not knowing weighs no more than knowing the
+/// worst would.
+pub(super) fn read_or_warn<'a, T>(
+    draft: &mut Draft<'a>,
+    input: &'a GateInput<'a>,
+    source: SourceId,
+    listed: &'a Listed<T>,
+) -> Option<Vec<&'a T>> {
+    let mut scratch = Draft::new(GateId::Workloads, input);
+    let items = required(&mut scratch, source, listed);
+    if !scratch.is_blocking() {
+        return items;
+    }
+    let unknown = scratch.finish("");
+    draft.add(Status::Warn, unknown.reason, unknown.message, None, unknown.evidence);
+    None
+}
+
+fn webhooks<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, target_pods: &[&Pod]) {
+    let (facts, target) = (input.facts, input.target);
+    if target_pods.is_empty() {
+        return;
+    }
+    let validating = read_or_warn(draft, input, SourceId::ValidatingWebhooks, &facts.validating_webhooks);
+    let mutating = read_or_warn(draft, input, SourceId::MutatingWebhooks, &facts.mutating_webhooks);
+    // One Service often serves many webhooks, and is told once.
+    let mut services = BTreeMap::new();
+    for webhook in validating.into_iter().chain(mutating).flatten().flat_map(|one| &one.fail_closed) {
+        if target_pods.iter().any(|pod| pod.metadata.namespace == webhook.namespace) {
+            services.entry((&webhook.namespace, &webhook.service)).or_insert(&webhook.name);
+        }
+    }
+    if services.is_empty() {
+        return;
+    }
+    let Some(slices) = read_or_warn(draft, input, SourceId::WebhookEndpoints, &facts.webhook_endpoints) else { return };
+    for ((namespace, service), name) in services {
+        let service_slices = slices.iter().filter(|slice| {
+            slice.metadata.namespace == *namespace
+                && slice.metadata.labels.get(names::LABEL_SERVICE_NAME) == Some(service)
+        });
+        let ready = service_slices.flat_map(|slice| &slice.endpoints).filter(|one| one.ready && !one.terminating);
+        let nodes: BTreeSet<Option<&str>> = ready.map(|one| one.node_name.as_deref()).collect();
+        if nodes == BTreeSet::from([Some(target)]) {
+            let object = format!("Service {namespace}/{service}");
+            let message =
+                format!("webhook {name} fails closed, and all ready endpoints of its {object} are on {target}");
+            let evidence = Evidence::new(object, format!("ready endpoints outside {target}"), "0", ">= 1");
+            draft.warn(Reason::WebhookOnlyOnTarget, message, evidence);
+        }
+    }
+}
+
+fn identity_providers<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, target_pods: &[&Pod]) {
+    let target = input.target;
+    for labels in &input.settings.workloads.identity_providers {
+        let serves = |pod: &&&Pod| {
+            pod.is_ready() && !pod.is_controlled_by("Job") && labels.selector().matches(&pod.metadata.labels)
+        };
+        let by_namespace: BTreeMap<_, _> =
+            target_pods.iter().filter(serves).map(|pod| (&pod.metadata.namespace, pod)).collect();
+        for (namespace, pod) in by_namespace {
+            let Some(all) = read_or_warn(draft, input, SourceId::OtherPods, &input.facts.other_pods) else { return };
+            let stays = |one: &&Pod| one.metadata.namespace == *namespace && one.node_name.as_deref() != Some(target);
+            if !all.iter().filter(serves).any(stays) {
+                let name = pod.metadata.full_name();
+                let message =
+                    format!("identity provider {name} has no Ready replica outside {target}: logins fail meanwhile");
+                let evidence =
+                    Evidence::new(format!("Pod {name}"), format!("Ready replicas outside {target}"), "0", ">= 1");
+                draft.warn(Reason::IdentityProviderOnlyOnTarget, message, evidence);
+            }
+        }
+    }
+}
+
+fn jobs(draft: &mut Draft<'_>, input: &GateInput<'_>, view: &DrainView<'_>) {
+    for pod in view.to_evict().filter(|entry| entry.treatment.then == Then::Evict).map(|entry| entry.pod) {
+        let Some(job) = pod.controller.as_ref().filter(|owner| owner.kind == "Job") else { continue };
+        let selected =
+            input.settings.workloads.jobs.iter().any(|labels| labels.selector().matches(&pod.metadata.labels));
+        if selected && !pod.is_finished() && !pod.is_terminating() {
+            let message =
+                format!("Job {}/{} runs on {} and would be cut short", pod.metadata.namespace, job.name, input.target);
+            let evidence =
+                Evidence::new(format!("Pod {}", pod.metadata.full_name()), "status.phase", &pod.phase, "Succeeded");
+            draft.warn(Reason::JobRunningOnTarget, message, evidence);
+        }
+    }
+}
+
+/// Tells the pods whose volume no other node can mount, and takes them out of those that move.
+fn local_volumes<'a>(draft: &mut Draft<'a>, input: &'a GateInput<'a>, moving: &mut Vec<&Pod>) {
+    let (facts, target) = (input.facts, input.target);
+    if moving.iter().all(|pod| pod.placement.claims.is_empty()) {
+        return;
+    }
+    let Some(volumes) = read_or_warn(draft, input, SourceId::PersistentVolumes, &facts.persistent_volumes) else {
+        return;
+    };
+    let Some(nodes) = read_or_warn(draft, input, SourceId::Nodes, &facts.nodes) else { return };
+    for volume in volumes.into_iter().filter(|volume| !volume.nodes.is_empty()) {
+        let Some((namespace, claim)) = &volume.claim else { continue };
+        let mounts = |node: &&Node| {
+            node.metadata.name != target && volume.nodes.iter().any(|term| term.matches(&node.metadata.labels))
+        };
+        let is_pinned = |pod: &mut &Pod| {
+            pod.metadata.namespace == *namespace && pod.placement.claims.contains(claim) && !nodes.iter().any(mounts)
+        };
+        for pod in moving.extract_if(.., is_pinned) {
+            let name = pod.metadata.full_name();
+            let message = format!("{name} has the local volume {claim}: it comes back with the node");
+            let evidence = Evidence::new(
+                format!("PersistentVolume {}", volume.name),
+                "spec.nodeAffinity",
+                target,
+                "another node, too",
+            );
+            draft.warn(Reason::PodPinnedToNode, message, evidence);
+        }
+    }
+}

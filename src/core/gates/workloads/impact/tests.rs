@@ -1,0 +1,171 @@
+//! The warnings of gate `workloads`: each picture warns, and each small change to it that makes it fine does not.
+
+use serde_json::{Value, json};
+
+use super::super::{AT_START_ONLY, GATE};
+use crate::api::SourceId::{
+    MutatingWebhooks, Nodes, OtherPods, PersistentVolumes, TargetPods, ValidatingWebhooks, WebhookEndpoints,
+};
+use crate::api::{Finding, Moment, Reason, SourceId, Status};
+use crate::config::Settings;
+use crate::gates::sources_of;
+use crate::gates::support::drain::testing::pod;
+use crate::gates::support::follow_up::selections;
+use crate::gates::testing::{World, dns_endpoint};
+
+fn world() -> World {
+    let mut world = World::healthy();
+    world.of(TargetPods).push(pod("web-a"));
+    world
+}
+
+fn evaluate(world: &World, settings: &str) -> Finding {
+    let mut case = world.clone().case();
+    case.settings = Settings::parse(settings, "f").expect("settings");
+    case.evaluate(&GATE)
+}
+
+/// The world with one field of the first document of a source set.
+fn with(world: &World, source: SourceId, pointer: &str, value: Value) -> World {
+    let mut world = world.clone();
+    let (parent, key) = pointer.rsplit_once('/').expect("a pointer");
+    world.of(source)[0].pointer_mut(parent).expect(pointer)[key] = value;
+    world
+}
+
+#[track_caller]
+fn warns(world: &World, settings: &str, reason: Reason, fixes: &[(SourceId, &str, Value)]) {
+    let finding = evaluate(world, settings);
+    assert_eq!((finding.status, finding.reason, finding.evidence.len()), (Status::Warn, reason, 1), "{finding:?}");
+    for (source, pointer, value) in fixes {
+        let finding = evaluate(&with(world, *source, pointer, value.clone()), settings);
+        assert_eq!(finding.message, "no pod of worker2 would be lost", "{source} {pointer} {value}");
+    }
+}
+
+/// A live reader lists this much of the source, and what it cannot understand of it is told.
+#[track_caller]
+fn assert_depends_on(world: &World, source: SourceId, namespace: &str, labels: &str) {
+    let mut world = world.clone();
+    assert_eq!(
+        selections(source, &world.case().facts, &Settings::default()),
+        [(namespace.to_owned(), labels.to_owned())]
+    );
+    world.of(source).push(json!(7));
+    warns(&world, "", Reason::ObservationMalformed, &[]);
+}
+
+#[test]
+fn extra_sources_are_read_only_when_needed() {
+    let case = world().case();
+    for source in AT_START_ONLY {
+        assert_eq!(selections(*source, &case.facts, &case.settings), []);
+        for moment in Moment::ALL {
+            let of_attachments = (*moment, *source) == (Moment::Handover, SourceId::PersistentVolumes);
+            assert_eq!(
+                sources_of(*moment, &case.settings).contains(source),
+                *moment == Moment::Start || of_attachments
+            );
+        }
+    }
+}
+
+#[test]
+fn a_volume_that_no_other_node_can_mount() {
+    let mut world =
+        with(&world(), TargetPods, "/spec/volumes", json!([{"persistentVolumeClaim": {"claimName": "data"}}]));
+    let term =
+        json!({"matchExpressions": [{"key": "kubernetes.io/hostname", "operator": "In", "values": ["worker2"]}]});
+    world.of(PersistentVolumes).push(json!({"metadata": {"name": "pv"}, "spec": {
+        "claimRef": {"namespace": "shop", "name": "data"}, "nodeAffinity": {"required": {"nodeSelectorTerms": [term]}}}}));
+    let values = "/spec/nodeAffinity/required/nodeSelectorTerms/0/matchExpressions/0/values";
+    let fixes = [
+        (PersistentVolumes, "/spec/nodeAffinity", Value::Null),
+        (PersistentVolumes, values, json!(["worker2", "worker3"])),
+        (PersistentVolumes, "/spec/claimRef/namespace", json!("other")),
+        (PersistentVolumes, "/status", json!({"phase": "Released"})),
+    ];
+    warns(&world, "", Reason::PodPinnedToNode, &fixes);
+    assert_depends_on(&world, PersistentVolumes, "", "");
+}
+
+#[test]
+fn a_webhook_that_fails_closed() {
+    for kind in [ValidatingWebhooks, MutatingWebhooks] {
+        let mut world = world();
+        world.of(kind).push(json!({"webhooks": [{"name": "policy.example.org", "rules": [{}],
+            "clientConfig": {"service": {"namespace": "shop", "name": "policy"}}}]}));
+        let mut starting = dns_endpoint("web-b", "worker1");
+        starting["conditions"]["ready"] = json!(false);
+        world.of(WebhookEndpoints).push(json!({"endpoints": [dns_endpoint("web-a", "worker2"), starting],
+            "metadata": {"name": "policy-x", "namespace": "shop", "labels": {"kubernetes.io/service-name": "policy"}}}));
+        let fixes = [
+            (kind, "/webhooks/0/failurePolicy", json!("Ignore")),
+            (kind, "/webhooks/0/rules", json!([])),
+            (kind, "/webhooks/0/clientConfig", json!({"url": "https://example.org"})),
+            (kind, "/webhooks/0/clientConfig/service/name", json!("other")),
+            (WebhookEndpoints, "/endpoints/1/conditions/ready", json!(true)),
+        ];
+        warns(&world, "", Reason::WebhookOnlyOnTarget, &fixes);
+        assert_depends_on(&world, WebhookEndpoints, "shop", "kubernetes.io/service-name=policy");
+    }
+}
+
+#[test]
+fn an_identity_provider_without_a_replica_elsewhere() {
+    let mut world = with(&world(), TargetPods, "/metadata/labels", json!({"app.kubernetes.io/name": "dex"}));
+    *world.of(OtherPods) = world.of(TargetPods).clone();
+    let reason = Reason::IdentityProviderOnlyOnTarget;
+    warns(&world, "", reason, &[(OtherPods, "/spec/nodeName", json!("worker1"))]);
+    let spread = with(&world, OtherPods, "/spec/nodeName", json!("worker1"));
+    warns(&with(&spread, OtherPods, "/status/conditions/0/status", json!("False")), "", reason, &[]);
+    warns(&with(&spread, OtherPods, "/metadata/namespace", json!("staging")), "", reason, &[]);
+    assert_depends_on(&world, OtherPods, "shop", "app.kubernetes.io/name=dex");
+}
+
+#[test]
+fn a_selected_job() {
+    let world = with(&world(), TargetPods, "/metadata/ownerReferences/0/kind", json!("Job"));
+    let fixes = [
+        (TargetPods, "/status/phase", json!("Succeeded")),
+        (TargetPods, "/metadata/labels/app", json!("other")),
+        (TargetPods, "/metadata/labels", json!({"app": "web", "cluster.x-k8s.io/drain": "wait-completed"})),
+        (TargetPods, "/metadata/ownerReferences/0/kind", json!("ReplicaSet")),
+    ];
+    warns(&world, "workloads.jobs = ['app=web']", Reason::JobRunningOnTarget, &fixes);
+    assert_eq!(evaluate(&world, "").status, Status::Pass);
+}
+
+#[test]
+fn capacity_on_other_nodes() {
+    let requesting_pod = |name: &str, node: &str| {
+        let mut pod = pod(name);
+        pod["spec"] =
+            json!({"nodeName": node, "containers": [{"resources": {"requests": {"cpu": "1", "memory": "2Gi"}}}]});
+        pod
+    };
+    // Each node holds one of them, and worker1 is taken.
+    let mut world = World::healthy();
+    *world.of(TargetPods) = vec![requesting_pod("a", "worker2"), requesting_pod("b", "worker2")];
+    world.of(OtherPods).push(requesting_pod("c", "worker1"));
+    for node in world.of(Nodes) {
+        node["status"]["allocatable"] = json!({"cpu": "2", "memory": "3Gi"});
+    }
+    let (reason, memory) = (Reason::NoRoomElsewhere, "/status/allocatable/memory");
+    warns(&world, "", reason, &[(Nodes, memory, json!("4Gi")), (OtherPods, "/status/phase", json!("Failed"))]);
+    assert_depends_on(&world, OtherPods, "", "");
+
+    let roomy = with(&world, Nodes, memory, json!("4Gi"));
+    warns(&with(&roomy, Nodes, "/status/allocatable/cpu", json!("1999m")), "", reason, &[]);
+    warns(&with(&roomy, Nodes, "/spec/unschedulable", json!(true)), "", reason, &[]);
+    warns(&with(&roomy, TargetPods, "/spec/nodeSelector", json!({"gpu": "yes"})), "", reason, &[]);
+    let tainted = with(&roomy, Nodes, "/spec/taints", json!([{"key": "own", "effect": "NoSchedule"}]));
+    warns(&tainted, "", reason, &[(TargetPods, "/spec/tolerations", json!([{"key": "own"}]))]);
+
+    for finding in [
+        evaluate(&world, "workloads.capacity_max_nodes = 2"),
+        evaluate(&with(&world, Nodes, memory, json!("much")), ""),
+    ] {
+        assert!(finding.message.ends_with("room on other nodes was not counted"), "{finding:?}");
+    }
+}

@@ -1,0 +1,374 @@
+//! What is wrong with a running kured's flags, one piece of advice each: the gate asks it for one node, the doctor for
+//! all of them.
+
+use jiff::Timestamp;
+
+use super::filter::{self, Matches};
+use super::flag::Flag;
+use super::flags::{ALL_FLAGS, FlagProblem, Flags};
+use super::version::Version;
+use super::window::Window;
+use super::{LockLocations, find_locks, kured_container};
+use crate::api::{Reason, Status};
+use crate::config::Settings;
+use crate::facts::{Container, Facts, Observation};
+
+/// One thing that is wrong.
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ConfigIssue {
+    /// Warn, unknown or block.
+    pub status: Status,
+    /// The reason.
+    pub reason: Reason,
+    /// What kured does, to go behind `kured on worker2`.
+    pub description: String,
+    /// Which flag; none where it is the image.
+    pub flag: Option<Flag>,
+    /// Its value.
+    pub value: String,
+    /// What would be fine.
+    pub expected: String,
+}
+
+/// The oldest version whose ways are known.
+const OLDEST: Version = Version::of(1, 10, 0);
+
+/// Judges the flags of the kured on a node.
+#[must_use]
+pub fn lint_flags(flags: &Flags, node: &str, settings: &Settings, now: Timestamp) -> Vec<ConfigIssue> {
+    let mut issues = Vec::new();
+    check_version(flags, &mut issues);
+    check_gated(flags, node, settings, &mut issues);
+    check_alert_filter(flags, &mut issues);
+    check_period(flags, settings, &mut issues);
+    check_risky_flags(flags, settings, &mut issues);
+    check_window(flags, settings, now, &mut issues);
+    for problem in flags.general_problems.iter().filter(|problem| problem.flag != ALL_FLAGS) {
+        issues.push(ConfigIssue { status: Status::Warn, ..unreadable(problem) });
+    }
+    // Where one thing hides every flag, it is told once.
+    let mut seen = std::collections::BTreeSet::new();
+    issues.retain(|issue| {
+        let hidden = issue.reason == Reason::KuredSettingUnreadable
+            && flags.general_problems.iter().any(|problem| problem.flag == ALL_FLAGS);
+        seen.insert((hidden, issue.reason, if hidden { String::new() } else { issue.description.clone() }))
+    });
+    issues
+}
+
+fn unreadable(problem: &FlagProblem) -> ConfigIssue {
+    ConfigIssue {
+        status: Status::Unknown,
+        reason: Reason::KuredSettingUnreadable,
+        description: format!("has a flag that cannot be read: {problem}"),
+        flag: problem.flag.parse().ok(),
+        value: if problem.value.is_empty() { "not known".to_owned() } else { problem.value.clone() },
+        expected: "a value in the arguments of the container".to_owned(),
+    }
+}
+
+/// The value of a flag; where it cannot be read, that is what is wrong.
+fn read<T>(value: Result<T, FlagProblem>, issues: &mut Vec<ConfigIssue>) -> Option<T> {
+    value.map_err(|problem| issues.push(unreadable(&problem))).ok()
+}
+
+fn check_version(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
+    let mut push = |status, reason, description: String, value: String, expected: &str| {
+        issues.push(ConfigIssue { status, reason, description, flag: None, value, expected: expected.to_owned() });
+    };
+    match &flags.version {
+        Err(unknown) => push(
+            Status::Unknown,
+            Reason::KuredVersionUnknown,
+            format!("is of an unknown version: {unknown}"),
+            unknown.image.clone(),
+            "a tag such as 1.23.0",
+        ),
+        Ok(version) if version.locks_before_query() => push(
+            Status::Block,
+            Reason::KuredVersionUnsupported,
+            format!("is {version}, which takes its lock before it asks: a node that is told no keeps it (kured#792)"),
+            version.to_string(),
+            "1.16.2 or newer",
+        ),
+        Ok(version) if !version.is_first_generation() || *version < OLDEST => push(
+            Status::Block,
+            Reason::KuredVersionUnsupported,
+            format!("is {version}, whose ways are not known"),
+            version.to_string(),
+            "1.16.2 to 1.23.0",
+        ),
+        Ok(version)
+            if (version.major, version.minor) > (Version::LATEST_SUPPORTED.major, Version::LATEST_SUPPORTED.minor) =>
+        {
+            push(
+                Status::Warn,
+                Reason::KuredSettingRisky,
+                format!("is {version}, newer than {}, the newest whose ways are known", Version::LATEST_SUPPORTED),
+                version.to_string(),
+                "1.16.2 to 1.23.0",
+            );
+        }
+        Ok(version)
+            if version.multi_always_uncordons() && flags.int(Flag::Concurrency).is_ok_and(|count| count > 1) =>
+        {
+            push(
+                Status::Warn,
+                Reason::KuredSettingRisky,
+                format!("is {version}, which with --concurrency above 1 uncordons its node whatever its lock says"),
+                version.to_string(),
+                "1.16.2 or newer",
+            );
+        }
+        Ok(_) => {}
+    }
+}
+
+/// The URL that kured should ask, for people.
+fn expected_url(settings: &Settings) -> String {
+    format!("http://maint.{}/kured/$(KURED_NODE_ID)", settings.namespace)
+}
+
+/// Whether a URL of kured leads to us, with this node's name in it.
+///
+/// # Errors
+/// Why not, to go behind `--prometheus-url is ...: `.
+pub fn validate_url(url: &str, node: &str, settings: &Settings) -> Result<(), String> {
+    let (scheme, rest) = url.split_once("://").ok_or("it is no URL")?;
+    let (authority, path) = rest.split_once('/').unwrap_or((rest, ""));
+    let host = authority.rsplit_once(':').map_or(authority, |(host, _)| host);
+    let namespace = &settings.namespace;
+    let own = ["maint".to_owned(), format!("maint.{namespace}"), format!("maint.{namespace}.svc")];
+    let in_cluster = own.iter().any(|name| name == host) || host.starts_with(&format!("maint.{namespace}.svc."));
+    let configured = settings.kured.hosts.iter().any(|name| name == host);
+    match scheme {
+        "http" => {}
+        "https" if configured => {}
+        "https" => return Err(format!("{host} does not speak https, or is not in [kured] hosts")),
+        _ => return Err("it is no http URL".to_owned()),
+    }
+    if !in_cluster && !configured {
+        return Err(format!("{host} is not maint (another name of it belongs into [kured] hosts)"));
+    }
+    match path.trim_end_matches('/').split_once('/') {
+        Some(("kured", name)) if name == node => Ok(()),
+        Some(("kured", name)) if name.contains("$(") => {
+            Err(format!("{name} was not expanded, since the container has no such variable"))
+        }
+        Some(("kured", name)) => Err(format!("it names {name}, so that kured hears what is meant for that node")),
+        _ => Err("its path is not /kured/$(KURED_NODE_ID)".to_owned()),
+    }
+}
+
+/// Whether every kured asks us, by the templates of its DaemonSets. False where kured is not installed or could not be
+/// read.
+#[must_use]
+pub fn is_gated(facts: &Facts, settings: &Settings) -> bool {
+    // The name that the kubelet would put in for the node; a name with a `/` is no node's.
+    const NODE: &str = "a-node";
+    let queries_maint = |container: &Container| {
+        let url = Flags::of(container, Some(NODE)).text(Flag::PrometheusUrl);
+        url.is_ok_and(|url| validate_url(&url, NODE, settings).is_ok())
+    };
+    matches!(find_locks(facts), LockLocations::Found(_))
+        && facts.daemon_sets.good().filter_map(kured_container).all(queries_maint)
+}
+
+/// Whether a kured may drop alerts by name before it counts them, whatever its pattern: with `--alert-filter-match-only`
+/// it means the opposite. True also where that could not be read.
+#[must_use]
+pub fn filters_alerts(facts: &Facts) -> bool {
+    let filters = |container: &Container| {
+        let flags = Flags::of(container, None);
+        !flags.text(Flag::AlertFilterRegexp).is_ok_and(|pattern| pattern.is_empty())
+            || !flags.bool(Flag::AlertFilterMatchOnly).is_ok_and(|only| !only)
+    };
+    !matches!(facts.daemon_sets, Observation::Known { .. })
+        || facts.daemon_sets.good().filter_map(kured_container).any(filters)
+}
+
+fn check_gated(flags: &Flags, node: &str, settings: &Settings, issues: &mut Vec<ConfigIssue>) {
+    let block = |flag, description: String, value: String, expected: String| ConfigIssue {
+        status: Status::Block,
+        reason: Reason::KuredNotGated,
+        description,
+        flag: Some(flag),
+        value,
+        expected,
+    };
+    if let Some(url) = read(flags.text(Flag::PrometheusUrl), issues) {
+        if url.is_empty() {
+            let description = "asks nobody before it reboots: --prometheus-url is not set".to_owned();
+            issues.push(block(Flag::PrometheusUrl, description, "not set".to_owned(), expected_url(settings)));
+        } else if let Err(why) = validate_url(&url, node, settings) {
+            let description = format!("asks somebody else before it reboots: --prometheus-url is {url}: {why}");
+            issues.push(block(Flag::PrometheusUrl, description, url, expected_url(settings)));
+        }
+    }
+    // The name under which it takes the lock.
+    if let Some(name) = read(flags.text(Flag::NodeId), issues)
+        && name != node
+    {
+        let shown = if name.is_empty() { "nothing".to_owned() } else { name.clone() };
+        let description = format!("calls itself {shown} in its lock: KURED_NODE_ID is not the name of its node");
+        issues.push(block(
+            Flag::NodeId,
+            description,
+            shown,
+            "fieldRef spec.nodeName in variable KURED_NODE_ID".to_owned(),
+        ));
+    }
+}
+
+fn check_alert_filter(flags: &Flags, issues: &mut Vec<ConfigIssue>) {
+    let (Some(only), Some(expression)) =
+        (read(flags.bool(Flag::AlertFilterMatchOnly), issues), read(flags.text(Flag::AlertFilterRegexp), issues))
+    else {
+        return;
+    };
+    // Without the flag there is no filter; one that was set to nothing matches every name.
+    if flags.origin(Flag::AlertFilterRegexp) == super::flags::Origin::Default {
+        return;
+    }
+    let issue = |status, description: String, expected: &str| ConfigIssue {
+        status,
+        reason: Reason::KuredFilterHidesAnswer,
+        description,
+        flag: Some(Flag::AlertFilterRegexp),
+        value: expression.clone(),
+        expected: expected.to_owned(),
+    };
+    let prefix = filter::PREFIX.trim_end();
+    match filter::matches(&expression) {
+        Err(why) => issues.push(issue(
+            Status::Unknown,
+            format!("has an alert filter that cannot be judged: --alert-filter-regexp is `{expression}`: {}", why.replace('\n', " ")),
+            "no filter",
+        )),
+        Ok(Matches::None) if !only => {}
+        Ok(Matches::All) if only => {}
+        Ok(_) if only => issues.push(issue(
+            Status::Block,
+            format!("overlooks our no: --alert-filter-match-only counts only alerts that match `{expression}`, and ours begin with `{prefix}`"),
+            "no filter, or one that matches every name that begins so: ^maint: ",
+        )),
+        Ok(_) => issues.push(issue(
+            Status::Block,
+            format!("overlooks our no: --alert-filter-regexp `{expression}` matches names that begin with `{prefix}`"),
+            "no filter, or one that cannot match: ^RebootRequired$",
+        )),
+    }
+}
+
+fn check_period(flags: &Flags, settings: &Settings, issues: &mut Vec<ConfigIssue>) {
+    let longest = settings.run.handover_timeout_seconds / 3;
+    if let Some(period) = read(flags.seconds(Flag::Period), issues)
+        && period > longest
+    {
+        issues.push(ConfigIssue {
+            status: Status::Block,
+            reason: Reason::KuredPeriodTooLong,
+            description: format!(
+                "asks every {} only: a run waits {} s at the hand-over and needs three questions in that time",
+                flags.format_value(Flag::Period),
+                settings.run.handover_timeout_seconds
+            ),
+            flag: Some(Flag::Period),
+            value: flags.format_value(Flag::Period),
+            expected: format!("<= {longest}s"),
+        });
+    }
+    // Read here, judged with the lock itself.
+    let _ = read(flags.int(Flag::Concurrency), issues);
+}
+
+/// What stops no run and makes one less safe.
+fn check_risky_flags(flags: &Flags, settings: &Settings, issues: &mut Vec<ConfigIssue>) {
+    let warn = |flag: Flag, description: String, expected: &str| ConfigIssue {
+        status: Status::Warn,
+        reason: Reason::KuredSettingRisky,
+        description,
+        flag: Some(flag),
+        value: flags.format_value(flag),
+        expected: expected.to_owned(),
+    };
+    if let Some(ttl) = read(flags.nanoseconds(Flag::LockTtl), issues)
+        && ttl > 0
+    {
+        let description = format!(
+            "lets others take its lock after {}, whatever has become of its node (--lock-ttl)",
+            flags.format_value(Flag::LockTtl)
+        );
+        issues.push(warn(Flag::LockTtl, description, "0"));
+    }
+    if let Some(timeout) = read(flags.nanoseconds(Flag::DrainTimeout), issues)
+        && timeout <= 0
+    {
+        let description = "never gives a drain up (--drain-timeout 0)".to_owned();
+        issues.push(warn(Flag::DrainTimeout, description, "15m"));
+    }
+    if read(flags.bool(Flag::ForceReboot), issues) == Some(true) {
+        issues.push(warn(Flag::ForceReboot, "reboots although its drain failed (--force-reboot)".to_owned(), "false"));
+    }
+    if let Some(delay) = read(flags.nanoseconds(Flag::LockReleaseDelay), issues)
+        && delay > 0
+    {
+        let description = format!(
+            "keeps its lock for {} after the reboot, and the run waits for it (--lock-release-delay)",
+            flags.format_value(Flag::LockReleaseDelay)
+        );
+        issues.push(warn(Flag::LockReleaseDelay, description, "0"));
+    }
+    let selectors = read(flags.list(Flag::BlockingPodSelector), issues).unwrap_or_default();
+    if !selectors.is_empty() {
+        let description = format!(
+            "does not act on our go while pods with {} are on its node (--blocking-pod-selector); a run then gives up after {} s",
+            selectors.join(" or "),
+            settings.run.handover_timeout_seconds
+        );
+        issues.push(warn(Flag::BlockingPodSelector, description, "none"));
+    }
+}
+
+fn check_window(flags: &Flags, settings: &Settings, now: Timestamp, issues: &mut Vec<ConfigIssue>) {
+    let Some(window) = read(Window::of(flags), issues) else { return };
+    let mistake = window.midnight_warning().map_or_else(String::new, |mistake| format!(" ({mistake})"));
+    let issue = |status, description: String| ConfigIssue {
+        status,
+        reason: Reason::KuredWindowTooNarrow,
+        description,
+        flag: Some(Flag::StartTime),
+        value: window.description().to_owned(),
+        expected: "open whenever maint may act; best without a window of its own".to_owned(),
+    };
+    let Some(closes) = window.closes_at(now) else {
+        let next = window.opens_at(now).map_or_else(|| "never".to_owned(), |at| format!("at {at}"));
+        let description = format!("is outside its own window, {}, which opens {next}{mistake}", window.description());
+        issues.push(issue(Status::Block, description));
+        return;
+    };
+    let needed = settings.run.drain_timeout_seconds + settings.run.handover_timeout_seconds;
+    let left = closes.duration_since(now).as_secs();
+    if left < needed {
+        let description = format!(
+            "leaves its own window, {}, in {left} s; a drain and the hand-over may take {needed} s{mistake}",
+            window.description()
+        );
+        issues.push(issue(Status::Warn, description));
+    } else if !mistake.is_empty() {
+        issues.push(issue(Status::Warn, format!("has a window that is not what it looks like{mistake}")));
+    }
+}
+
+/// Whether Flux would strip the lock's annotation: on an object of Flux, whoever set a field by kubectl loses it at the
+/// next reconciliation (kustomize-controller removes fields owned by managers that begin with `kubectl`).
+#[must_use]
+pub fn flux_strips_lock<'a>(daemon_set: &'a crate::facts::DaemonSet, key: &str) -> Option<(&'a str, &'a str)> {
+    let label =
+        crate::api::names::LABELS_FLUX.into_iter().find(|label| daemon_set.metadata.labels.contains_key(*label))?;
+    let manager = daemon_set.annotation_managers.get(key)?;
+    manager.starts_with("kubectl").then_some((label, manager.as_str()))
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,294 @@
+//! Our own pod on the target: hand over, stay away, put back, or go last.
+
+use serde_json::{Value, json};
+
+use super::simulation::{Simulation, spec};
+use super::table::{Row, check, halt, healthy, new_leader, pods_stay, reboot};
+use super::world::{Pods, Scene, TARGET, later};
+use crate::api::Phase::{Acting, Draining, Returning, Verifying};
+use crate::api::record::{Maintenance, MaintenanceStatus};
+use crate::api::{Reason, SourceId, Trigger};
+use crate::drain::EvictionHistory;
+use crate::facts::{Facts, Maintenance as Record, Observation, Source as _};
+use crate::plan::{Effect, LeaderPlacement, Step, declines_lease};
+
+/// One of maint's own pods.
+pub(super) fn own_pod(name: &str, node: &str, ready: &str) -> Value {
+    json!({
+        "metadata": {"name": name, "namespace": "maint", "uid": format!("uid-{name}"),
+            "labels": {"app.kubernetes.io/name": "maint"},
+            "ownerReferences": [{"kind": "ReplicaSet", "name": "maint", "controller": true}]},
+        "spec": {"nodeName": node},
+        "status": {"phase": "Running", "conditions": [{"type": "Ready", "status": ready}]},
+    })
+}
+
+fn place_leader(scene: &mut Scene, node: &str) {
+    scene.placement = Some(LeaderPlacement { node: node.to_owned(), hand_over_from: scene.now });
+    *scene.world.of(SourceId::OwnPods) = vec![own_pod("maint-1", node, "True")];
+}
+
+fn on_the_target(scene: &mut Scene) {
+    place_leader(scene, TARGET);
+    scene.world.of(SourceId::OwnPods).push(own_pod("maint-2", "worker1", "True"));
+}
+
+fn alone(scene: &mut Scene) {
+    place_leader(scene, TARGET);
+    scene.settings.run.allow_self = true;
+}
+
+fn decision_of(step: &Step) -> &'static str {
+    let blocked = step.status.findings.iter().any(|finding| finding.reason == Reason::LeaderOnTarget.as_str());
+    match (step.hand_over, step.effects.first(), blocked) {
+        (true, None, false) => "hands over",
+        (false, Some(Effect::AddFinalizer), false) => "starts",
+        (false, None, true) => "blocked",
+        (false, None, false) => "waits",
+        _ => "confused",
+    }
+}
+
+#[test]
+fn start_depends_on_leader_placement() {
+    type Setup = fn(&mut Scene);
+    let rows: [(&str, Setup, &str); 12] = [
+        ("nobody knows where we run", |_| {}, "starts"),
+        ("we run elsewhere", |scene| place_leader(scene, "worker1"), "starts"),
+        ("on the target, another is Ready elsewhere", on_the_target, "hands over"),
+        ("on the target, alone", |scene| place_leader(scene, TARGET), "blocked"),
+        ("on the target, alone, and that is allowed", alone, "starts"),
+        (
+            "allowed, but another could lead",
+            |scene| {
+                on_the_target(scene);
+                scene.settings.run.allow_self = true;
+            },
+            "hands over",
+        ),
+        (
+            "the other one is not Ready",
+            |scene| {
+                place_leader(scene, TARGET);
+                scene.world.of(SourceId::OwnPods).push(own_pod("maint-2", "worker1", "False"));
+            },
+            "blocked",
+        ),
+        (
+            "the other one is on the target too",
+            |scene| {
+                place_leader(scene, TARGET);
+                scene.world.of(SourceId::OwnPods).push(own_pod("maint-2", TARGET, "True"));
+            },
+            "blocked",
+        ),
+        (
+            "the other one is being deleted",
+            |scene| {
+                on_the_target(scene);
+                scene.world.of(SourceId::OwnPods)[1]["metadata"]["deletionTimestamp"] = json!("2026-11-30T00:00:00Z");
+            },
+            "blocked",
+        ),
+        (
+            "a pod of that name in another namespace",
+            |scene| {
+                on_the_target(scene);
+                scene.world.of(SourceId::OwnPods)[1]["metadata"]["namespace"] = json!("elsewhere");
+            },
+            "blocked",
+        ),
+        (
+            "the pods cannot be read, although it is allowed",
+            |scene| {
+                alone(scene);
+                scene.cluster.unreadable.insert(SourceId::OwnPods);
+            },
+            "blocked",
+        ),
+        (
+            "nobody took the Lease the last time",
+            |scene| {
+                on_the_target(scene);
+                scene.placement = Some(LeaderPlacement { node: TARGET.into(), hand_over_from: later(scene.now, 1) });
+            },
+            "blocked",
+        ),
+    ];
+    for (name, setup, expected) in rows {
+        let mut sim = Simulation::new(reboot());
+        setup(&mut sim.scene);
+        let (record, facts) = (sim.scene.record.clone().expect("a record"), sim.scene.facts());
+        let step = sim.decide(&record, &facts, &EvictionHistory::default());
+        assert_eq!(decision_of(&step), expected, "{name}: {step:#?}");
+    }
+}
+
+/// The facts of the scene, in which the run has another beside it.
+fn facts_with_other(sim: &mut Simulation, own: &Maintenance, other: &Maintenance) -> Facts {
+    let item = |record: &Maintenance| Record::item(&serde_json::to_value(record).expect("JSON"));
+    let maintenances = Observation::Known { value: vec![item(own), item(other)], at: sim.scene.now };
+    Facts { maintenances, ..sim.scene.facts() }
+}
+
+/// A run of another node, in this phase.
+fn other_run(node: &str, phase: &str, blocked: bool) -> Maintenance {
+    let mut other = Maintenance::new("other-1", spec("reboot", "pod"));
+    other.metadata.uid = Some("uid-other".into());
+    node.clone_into(&mut other.spec.node_name);
+    other.status = Some(MaintenanceStatus {
+        phase: phase.into(),
+        blocked_since: blocked.then(|| "2026-11-30T00:00:00Z".into()),
+        ..Default::default()
+    });
+    other
+}
+
+#[test]
+fn a_hand_over_waits_for_other_runs_and_for_the_gates() {
+    let mut sim = Simulation::new(reboot());
+    on_the_target(&mut sim.scene);
+    sim.scene.settings.limits.max_unavailable = 2;
+    let record = sim.scene.record.clone().expect("a record");
+    let other = other_run("laptop", "Settling", false);
+    let facts = facts_with_other(&mut sim, &record, &other);
+    let step = sim.decide(&record, &facts, &EvictionHistory::default());
+    assert_eq!(decision_of(&step), "waits", "{step:#?}");
+    assert!(step.status.message.contains("until another run is over"), "{}", step.status.message);
+    // Once it was said it is no write again.
+    let mut again = record.clone();
+    again.status = Some(step.status.clone());
+    assert_eq!(sim.decide(&again, &facts, &EvictionHistory::default()).status, step.status);
+
+    halt(&mut sim);
+    let facts = sim.scene.facts();
+    let step = sim.decide(&record, &facts, &EvictionHistory::default());
+    assert_eq!(decision_of(&step), "waits", "halted: the leader stays where it is");
+}
+
+/// Two leaders in turn, each with a run on its own node, would leave the Lease to each other.
+#[test]
+fn no_hand_over_to_a_replica_that_would_decline() {
+    let rows = [
+        ("no run on its node", "laptop", "Pending", false, "hands over"),
+        ("a wish on its node that could start", "worker1", "Pending", false, "waits"),
+        ("a wish on its node that gates stop", "worker1", "Pending", true, "hands over"),
+        ("a run on its node that is over", "worker1", "Succeeded", false, "hands over"),
+    ];
+    for (name, node, phase, blocked, expected) in rows {
+        let mut sim = Simulation::new(reboot());
+        on_the_target(&mut sim.scene);
+        let mut record = sim.scene.record.clone().expect("a record");
+        // Persons' wishes have no turns.
+        record.spec.trigger = Trigger::Manual.into();
+        let other = other_run(node, phase, blocked);
+        let facts = facts_with_other(&mut sim, &record, &other);
+        let step = sim.decide(&record, &facts, &EvictionHistory::default());
+        assert_eq!(decision_of(&step), expected, "{name}: {step:#?}");
+        if expected == "waits" {
+            assert!(step.status.message.contains("the run on the node of the replica"), "{}", step.status.message);
+        }
+    }
+}
+
+fn leader_moves(sim: &mut Simulation) {
+    sim.scene.term += 1;
+    sim.scene.placement = Some(LeaderPlacement { node: "worker1".into(), hand_over_from: sim.scene.now });
+}
+
+/// An expired Lease is taken by the replica on the target.
+fn takes_over(sim: &mut Simulation) {
+    new_leader(sim);
+    on_the_target(&mut sim.scene);
+}
+
+const ROLLED_BACK: &str = "add-finalizer cordon evict uncordon remove-finalizer";
+const POD: &str =
+    "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer";
+const BACKED_OUT: &str = "started:info backed-out:warning";
+const FINISHED: &str = "started:info finished:info";
+
+#[rustfmt::skip]
+const ROWS: &[Row] = &[
+    Row { name: "handed over: the other one goes on", spec: reboot, setup: on_the_target, events: &[(crate::api::Phase::Pending, 3, leader_moves)], end: "Succeeded Proven", effects: POD, node: "schedulable", messages: FINISHED, text: "is done" },
+    Row { name: "it took over while draining: it only puts back", spec: reboot, setup: pods_stay, events: &[(Draining, 1, takes_over)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the pod of the leader that took over runs on the node" },
+    Row { name: "at the hand-over of the node", spec: super::table::unclaimed, setup: healthy, events: &[(Acting, 1, takes_over)], end: "Failed LeaderOnTarget", effects: ROLLED_BACK, node: "schedulable", messages: BACKED_OUT, text: "the pod of the leader that took over runs on the node" },
+    Row { name: "after commit it goes on", spec: reboot, setup: healthy, events: &[(Returning, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
+    Row { name: "and proves the node", spec: reboot, setup: healthy, events: &[(Verifying, 1, takes_over)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod cordon uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
+    Row { name: "alone and allowed: it goes on elsewhere", spec: reboot, setup: alone, events: &[(Draining, 0, leader_moves)], end: "Succeeded Proven", effects: "add-finalizer cordon evict create-action-pod uncordon mark-proven delete-action-pod remove-finalizer", node: "schedulable", messages: FINISHED, text: "is done" },
+];
+
+#[test]
+fn leader_changes_during_a_run() {
+    check(ROWS);
+}
+
+#[test]
+fn own_pod_is_evicted_last() {
+    let mut sim = Simulation::new(reboot());
+    alone(&mut sim.scene);
+    sim.scene.cluster.pods = Pods::Stay;
+    sim.run_until(Draining, 0);
+    let record = sim.scene.record.clone().expect("a record");
+    let rows: [(&str, &[(&str, bool)], &[&str]); 4] = [
+        ("others first", &[("maint-1", false), ("web-0", false), ("web-1", false)], &["web-0", "web-1"]),
+        ("they are ending", &[("maint-1", false), ("web-0", true)], &[]),
+        ("they are gone", &[("maint-1", false)], &["maint-1"]),
+        ("it is ending", &[("maint-1", true)], &[]),
+    ];
+    for (name, pods, expected) in rows {
+        let documents = pods.iter().map(|(name, ending)| {
+            let mut pod = own_pod(name, TARGET, "True");
+            if name.starts_with("web") {
+                pod["metadata"]["namespace"] = json!("shop");
+            }
+            if *ending {
+                pod["metadata"]["deletionTimestamp"] = json!(later(sim.scene.now, 30).to_string());
+            }
+            pod
+        });
+        *sim.scene.world.of(SourceId::TargetPods) = documents.collect();
+        let facts = sim.scene.facts();
+        let effects = sim.decide(&record, &facts, &EvictionHistory::default()).effects;
+        let evicted: Vec<String> = effects
+            .into_iter()
+            .flat_map(|effect| if let Effect::Evict(batch) = effect { batch } else { Vec::new() })
+            .map(|eviction| eviction.name)
+            .collect();
+        assert_eq!(evicted, expected, "{name}");
+    }
+}
+
+#[test]
+fn replica_declines_the_lease_while_its_node_has_a_run() {
+    let record = |node: &str, phase: &str| {
+        let mut record = Maintenance::new(
+            "a",
+            crate::api::record::MaintenanceSpec { node_name: node.into(), ..spec("reboot", "pod") },
+        );
+        if !phase.is_empty() {
+            record.status = Some(MaintenanceStatus { phase: phase.into(), ..Default::default() });
+        }
+        record
+    };
+    let blocked = |mut record: Maintenance| {
+        if let Some(status) = &mut record.status {
+            status.blocked_since = Some("2026-11-30T00:00:00Z".into());
+        }
+        record
+    };
+    let rows = [
+        (vec![], false),
+        (vec![record(TARGET, "")], true),
+        (vec![record(TARGET, "Pending")], true),
+        (vec![record(TARGET, "Held")], true),
+        (vec![record(TARGET, "Succeeded"), record(TARGET, "Failed"), record(TARGET, "Cancelled")], false),
+        (vec![record("worker1", "Draining")], false),
+        (vec![record("worker1", "Draining"), record(TARGET, "Pending")], true),
+        (vec![blocked(record(TARGET, "Pending"))], false),
+        (vec![blocked(record(TARGET, "Draining"))], true),
+    ];
+    for (records, expected) in rows {
+        assert_eq!(declines_lease(&records, TARGET), expected, "{records:#?}");
+    }
+}

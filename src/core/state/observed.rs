@@ -1,0 +1,182 @@
+//! What was seen since the last write, as far as it is worth remembering.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use jiff::Timestamp;
+
+use super::HealthyMatrix;
+use super::since::{is_cluster_wide, objects};
+use crate::api::{Finding, GateId, Moment, Reason, Status, names};
+use crate::config::Settings;
+use crate::facts::{Facts, Item, Node, Observation};
+use crate::matrix::{CellVerdict, Matrix, Readiness};
+
+/// What was seen.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ObservedState {
+    /// API servers, where they were asked or the nodes were read.
+    pub servers: Option<ObservedServers>,
+    /// The last sweep, if it was full and green.
+    pub matrix: Option<HealthyMatrix>,
+    /// What gates found, by gate.
+    pub gates: BTreeMap<GateId, ObservedGate>,
+}
+
+/// What was seen of API servers and of the nodes that they run on.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ObservedServers {
+    /// Those on a known node that said they are ready: node to `host:port`.
+    pub ready: BTreeMap<String, String>,
+    /// Names and addresses of all nodes; none where they were not read in full.
+    pub nodes: Option<BTreeSet<String>>,
+    /// All of them, where the labels of the nodes and the entries that the API servers keep of themselves in the
+    /// EndpointSlice `kubernetes` agree.
+    pub complete: Option<BTreeMap<String, String>>,
+}
+
+/// What one gate found.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct ObservedGate {
+    /// Reason and object of what is not fine, and when that was seen first since the last write.
+    pub open: BTreeMap<(Reason, String), Timestamp>,
+    /// It could judge: what it does not name is over.
+    pub evaluated: bool,
+}
+
+impl ObservedState {
+    /// What facts show, and findings of a moment. Only at `start` and `settle` a gate asks all that it ever asks.
+    #[must_use]
+    pub fn of(facts: &Facts, evaluation: Option<(Moment, &[Finding])>, settings: &Settings, now: Timestamp) -> Self {
+        let gates = match evaluation {
+            Some((Moment::Start | Moment::Settle, findings)) => {
+                let now = Timestamp::from_second(now.as_second()).unwrap_or(now);
+                // A custom gate that names the node has another answer for each.
+                let per_node = |gate| settings.custom.iter().any(|one| one.gate() == gate && one.is_per_node());
+                findings
+                    .iter()
+                    .filter(|finding| !per_node(finding.gate))
+                    .map(|finding| (finding.gate, ObservedGate::of(finding, now)))
+                    .collect()
+            }
+            _ => BTreeMap::new(),
+        };
+        Self {
+            servers: ObservedServers::of(facts, settings),
+            matrix: facts.matrix.known().and_then(healthy_matrix),
+            gates,
+        }
+    }
+
+    /// Whether nothing was seen that could be written.
+    #[must_use]
+    pub fn is_empty(&self) -> bool {
+        *self == Self::default()
+    }
+
+    /// Adds what was seen later.
+    pub fn merge(&mut self, later: Self) {
+        self.servers = later.servers.or(self.servers.take());
+        self.matrix = later.matrix.or(self.matrix.take());
+        for (gate, mut seen) in later.gates {
+            if let Some(earlier) = self.gates.remove(&gate) {
+                for (key, first) in earlier.open {
+                    match seen.open.get_mut(&key) {
+                        Some(at) => *at = first.min(*at),
+                        None if !seen.evaluated => drop(seen.open.insert(key, first)),
+                        None => {}
+                    }
+                }
+                seen.evaluated |= earlier.evaluated;
+            }
+            self.gates.insert(gate, seen);
+        }
+    }
+}
+
+impl ObservedGate {
+    fn of(finding: &Finding, now: Timestamp) -> Self {
+        // What the source itself tells since when needs no memory.
+        let open = matches!(finding.status, Status::Warn | Status::Unknown | Status::Block)
+            && finding.since.is_none()
+            && is_cluster_wide(finding);
+        let objects = if open { objects(finding) } else { BTreeSet::new() };
+        Self {
+            open: objects.into_iter().map(|object| ((finding.reason, object), now)).collect(),
+            evaluated: finding.status != Status::Unknown && finding.reason != Reason::NotAsked,
+        }
+    }
+}
+
+impl ObservedServers {
+    fn of(facts: &Facts, settings: &Settings) -> Option<Self> {
+        let Observation::Known { value, .. } = &facts.nodes else { return None };
+        let mut nodes: Vec<&Node> = Vec::new();
+        for item in value {
+            match item {
+                Item::Good(node) => nodes.push(node),
+                // Whatever it is, it is there, and its addresses are not known.
+                Item::Malformed(_) => return Some(Self { ready: ready_servers(facts), ..Self::default() }),
+            }
+        }
+        let mut known = BTreeSet::new();
+        for node in &nodes {
+            known.insert(node.metadata.name.clone());
+            known.extend(node.internal_ips.iter().cloned());
+        }
+        Some(Self {
+            ready: ready_servers(facts),
+            nodes: Some(known),
+            complete: complete_servers(&nodes, facts, settings),
+        })
+    }
+
+    /// Whether a server's Node is still there, by name or by address, or may be.
+    pub(super) fn may_still_exist(&self, name: &str, address: &str) -> bool {
+        let host = address.rsplit_once(':').map_or(address, |(host, _)| host);
+        let host = host.trim_start_matches('[').trim_end_matches(']');
+        self.nodes.as_ref().is_none_or(|nodes| nodes.contains(name) || nodes.contains(host))
+    }
+}
+
+/// The servers that said they are ready, by node. Others are in the settings, or nobody knows where they run.
+fn ready_servers(facts: &Facts) -> BTreeMap<String, String> {
+    let ready = facts.api_servers.known().into_iter().flatten().filter(|server| server.readiness == Readiness::Ready);
+    ready.filter_map(|server| Some((server.node.clone()?, server.address.clone()))).collect()
+}
+
+fn complete_servers(nodes: &[&Node], facts: &Facts, settings: &Settings) -> Option<BTreeMap<String, String>> {
+    facts.endpoint_slices.known()?;
+    let listed: BTreeSet<&str> = facts
+        .endpoint_slices
+        .good()
+        .filter(|slice| {
+            slice.metadata.namespace == "default"
+                && slice.metadata.labels.get(names::LABEL_SERVICE_NAME).is_some_and(|service| service == "kubernetes")
+        })
+        .flat_map(|slice| &slice.endpoints)
+        .filter(|endpoint| endpoint.ready && !endpoint.terminating)
+        .flat_map(|endpoint| endpoint.addresses.iter().map(String::as_str))
+        .collect();
+    let servers: Vec<&&Node> = nodes.iter().filter(|node| node.is_control_plane()).collect();
+    let is_listed = |node: &Node| node.internal_ips.iter().any(|ip| listed.contains(ip.as_str()));
+    let is_server_ip = |ip: &str| servers.iter().any(|node| node.internal_ips.iter().any(|own| own == ip));
+    if servers.is_empty() || !servers.iter().all(|node| is_listed(node)) || !listed.iter().all(|ip| is_server_ip(ip)) {
+        return None;
+    }
+    let port = settings.control_plane.api_server_port;
+    let address = |node: &Node| {
+        let ip = node.internal_ips.first()?;
+        Some(if ip.contains(':') { format!("[{ip}]:{port}") } else { format!("{ip}:{port}") })
+    };
+    servers.iter().map(|node| Some((node.metadata.name.clone(), address(node)?))).collect()
+}
+
+/// A sweep over every pair with nothing but green cells.
+fn healthy_matrix(matrix: &Matrix) -> Option<HealthyMatrix> {
+    let pairs = matrix.servers.len() * matrix.nodes.len();
+    let complete = pairs > 0 && matrix.cells.len() == pairs;
+    let all = matrix.cells.iter().all(|cell| cell.verdict == CellVerdict::Green);
+    let at = Timestamp::from_second(matrix.swept_at.as_second()).unwrap_or(matrix.swept_at);
+    let (servers, nodes) = (matrix.servers.len(), matrix.nodes.len());
+    (complete && all).then(|| HealthyMatrix { at, servers, nodes, line: matrix.summary() })
+}

@@ -1,0 +1,215 @@
+//! Keeps ConfigMap `maint-state` while this replica leads: what drivers saw, and a look of its own now and then.
+//!
+//! It writes its term at once, so that an old leader's write that is still on its way conflicts; after that at most
+//! once a minute, and only what changed. What could not be written is kept and tried with the next turn.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
+
+use maint_core::api::{SourceId, names};
+use maint_core::config::Settings;
+use maint_core::facts::{ConfigMap, Facts, Item, Observation};
+use maint_core::report::events;
+use maint_core::state::{self, Decision, ObservedState, UnreadableKey};
+use tokio::sync::Notify;
+
+use super::{Ports, Records, Sinks};
+use crate::execute::{Fenced, StateWrite, WriteError};
+use crate::leader::LeaseGuard;
+use crate::ports::{Observe, Wanted};
+use crate::runtime::Clock;
+
+/// Least time between two writes.
+const MIN_WRITE_INTERVAL: Duration = Duration::from_secs(60);
+/// How often the keeper looks for itself: without wishes nobody else does, and the API servers that were good must be
+/// known when all of them are away.
+const REFRESH_INTERVAL: Duration = Duration::from_secs(3600);
+
+/// Looks that nobody has written down yet.
+#[derive(Debug, Default)]
+pub struct PendingState {
+    observed: Mutex<ObservedState>,
+    added: Notify,
+}
+
+impl PendingState {
+    fn with<T>(&self, apply: impl FnOnce(&mut ObservedState) -> T) -> T {
+        apply(&mut self.observed.lock().unwrap_or_else(PoisonError::into_inner))
+    }
+
+    /// Adds what was seen.
+    pub fn add(&self, observed: ObservedState) {
+        if !observed.is_empty() {
+            self.with(|known| known.merge(observed));
+            self.added.notify_one();
+        }
+    }
+
+    fn take(&self) -> ObservedState {
+        self.with(std::mem::take)
+    }
+
+    /// Puts back what could not be written; what came meanwhile is newer.
+    fn restore(&self, mut observed: ObservedState) {
+        self.with(|known| {
+            observed.merge(std::mem::take(known));
+            *known = observed;
+        });
+    }
+
+    async fn wait_until_added(&self) {
+        while self.with(|known| known.is_empty()) {
+            self.added.notified().await;
+        }
+    }
+}
+
+/// What the ConfigMap holds.
+#[derive(Debug, Clone, Default)]
+struct StoredState {
+    resource_version: Option<String>,
+    uid: String,
+    data: BTreeMap<String, String>,
+}
+
+/// Keeps the ConfigMap.
+pub struct StateWriter<O, F, R> {
+    /// The world.
+    pub ports: Arc<Ports<O, F, R>>,
+    /// Time.
+    pub clock: Clock,
+    /// The lease.
+    pub guard: LeaseGuard,
+    /// The settings.
+    pub settings: Arc<Settings>,
+    /// What drivers leave.
+    pub sinks: Sinks,
+}
+
+/// Whether the keeper goes on.
+#[derive(PartialEq, Eq)]
+enum Flow {
+    Continue,
+    Stop,
+}
+
+impl<O: Observe, F: Fenced, R: Records> StateWriter<O, F, R> {
+    /// Runs until the lease is lost, or another leader has written the ConfigMap.
+    pub async fn run(self) {
+        let lost = self.guard.child_token();
+        tokio::select! {
+            biased;
+            () = lost.cancelled() => {}
+            () = self.write_loop() => {}
+        }
+    }
+
+    async fn write_loop(&self) {
+        let mut cached: Option<BTreeMap<String, String>> = None;
+        let mut reported = BTreeSet::new();
+        let mut next_refresh = self.clock.instant() + MIN_WRITE_INTERVAL;
+        while self.sync(&mut cached, &mut reported).await == Flow::Continue {
+            self.clock.sleep(MIN_WRITE_INTERVAL).await;
+            tokio::select! {
+                biased;
+                () = self.clock.sleep_until(next_refresh) => {
+                    next_refresh = self.clock.instant() + REFRESH_INTERVAL;
+                    // What a person did to the ConfigMap meanwhile is seen, too.
+                    cached = None;
+                    self.refresh().await;
+                }
+                () = self.sinks.pending_state.wait_until_added() => {}
+            }
+        }
+    }
+
+    /// Reads what is remembered without any run: which API servers are good.
+    async fn refresh(&self) {
+        let sources = BTreeSet::from([SourceId::Nodes, SourceId::EndpointSlices, SourceId::ApiServers]);
+        let facts = self.ports.observe.observe(&Wanted { sources, target: None, all_paths: false }).await;
+        self.sinks.pending_state.add(ObservedState::of(&facts, None, &self.settings, self.clock.now()));
+    }
+
+    async fn sync(
+        &self,
+        cached: &mut Option<BTreeMap<String, String>>,
+        reported: &mut BTreeSet<(String, String)>,
+    ) -> Flow {
+        let observed = self.sinks.pending_state.take();
+        if cached.as_ref().is_some_and(|data| self.decide(data, &observed) == Decision::default()) {
+            return Flow::Continue;
+        }
+        let Some(known) = self.read().await else {
+            self.sinks.pending_state.restore(observed);
+            return Flow::Continue;
+        };
+        let decision = self.decide(&known.data, &observed);
+        if decision.superseded {
+            tracing::warn!(term = self.guard.term().0, "another leader has written {}", names::STATE_CONFIG_MAP);
+            return Flow::Stop;
+        }
+        for problem in &decision.unreadable {
+            if reported.insert((problem.key.to_owned(), problem.text.clone())) {
+                self.report(problem, &known.uid);
+            }
+        }
+        let mut data = known.data;
+        data.extend(decision.data.iter().map(|(key, text)| ((*key).to_owned(), text.clone())));
+        if decision.data.is_empty() {
+            *cached = Some(data);
+            return Flow::Continue;
+        }
+        let write = StateWrite { resource_version: known.resource_version, data: decision.data };
+        match self.ports.fenced.write_state(&self.guard, &write).await {
+            Ok(()) => *cached = Some(data),
+            // Somebody wrote first, or nothing is known of it: read again, decide anew.
+            Err(error) => {
+                if !matches!(error, WriteError::Conflict(_)) {
+                    tracing::warn!(category = error.category(), %error, "did not write {}", names::STATE_CONFIG_MAP);
+                }
+                *cached = None;
+                self.sinks.pending_state.restore(observed);
+            }
+        }
+        Flow::Continue
+    }
+
+    fn decide(&self, data: &BTreeMap<String, String>, observed: &ObservedState) -> Decision {
+        state::decide(data, observed, self.guard.term().0, self.clock.now())
+    }
+
+    fn report(&self, problem: &UnreadableKey, uid: &str) {
+        tracing::warn!(key = problem.key, text = problem.text, replaced = problem.replaced, "{problem}");
+        let note = events::unreadable(problem, &self.settings.namespace, uid, self.clock.now());
+        self.sinks.events.offer(note);
+    }
+
+    /// The ConfigMap as it is; none where that could not be read.
+    async fn read(&self) -> Option<StoredState> {
+        let wanted = Wanted { sources: BTreeSet::from([SourceId::ConfigMaps]), target: None, all_paths: false };
+        let facts: Facts = self.ports.observe.observe(&wanted).await;
+        let maps = match facts.config_maps {
+            Observation::Known { value, .. } => value,
+            other => {
+                tracing::warn!(?other, "could not read {}", names::STATE_CONFIG_MAP);
+                return None;
+            }
+        };
+        let own = format!("ConfigMap {}/{}", self.settings.namespace, names::STATE_CONFIG_MAP);
+        for item in maps {
+            match item {
+                Item::Good(ConfigMap { metadata, data }) if metadata.name == names::STATE_CONFIG_MAP => {
+                    let resource_version = Some(metadata.resource_version);
+                    return Some(StoredState { resource_version, uid: metadata.uid, data });
+                }
+                Item::Malformed(malformed) if malformed.object == own => {
+                    tracing::warn!(%malformed, "could not understand {}", names::STATE_CONFIG_MAP);
+                    return None;
+                }
+                _ => {}
+            }
+        }
+        Some(StoredState::default())
+    }
+}

@@ -1,0 +1,344 @@
+//! A watch that only wakes: no cache hangs on it, so a missed event costs a look, never a wrong decision.
+
+use std::collections::BTreeMap;
+use std::pin::Pin;
+use std::time::Duration;
+
+use futures_util::future::BoxFuture;
+use futures_util::{Stream, StreamExt as _, stream};
+use http_body_util::BodyExt;
+use kube::client::Body;
+use maint_core::facts::{EndpointSlice, Item, Source};
+use serde_json::Value;
+
+use crate::execute::RECORDS;
+use crate::runtime::Clock;
+
+/// Path and selector of the EndpointSlice `kubernetes`.
+const API_SERVERS: &str =
+    "/apis/discovery.k8s.io/v1/namespaces/default/endpointslices?fieldSelector=metadata.name%3Dkubernetes";
+
+/// Path of all DaemonSets.
+const DAEMON_SETS: &str = "/apis/apps/v1/daemonsets";
+
+/// Path of all PodDisruptionBudgets.
+const BUDGETS: &str = "/apis/policy/v1/poddisruptionbudgets";
+
+/// The server ends the watch after this long; then it begins anew, which also finds dead connections.
+const SERVER_LIMIT: Duration = Duration::from_secs(40);
+/// Silence after which the connection counts as dead.
+pub(super) const SILENCE_LIMIT: Duration = Duration::from_secs(45);
+/// Wait before a watch that failed begins anew.
+const RESTART_DELAY: Duration = Duration::from_secs(5);
+/// A line longer than this is dropped: an event's name stands near its beginning anyway.
+const LINE_LIMIT: usize = 8 * 1024 * 1024;
+
+/// What a wake-up is told of an object that changed.
+#[derive(Debug, Clone, PartialEq)]
+pub struct WatchEvent {
+    /// `namespace/name`, or the name alone.
+    pub name: String,
+    /// Its uid; "" where it has none.
+    pub uid: String,
+    /// Whether it is gone, or is no longer among what is watched.
+    pub gone: bool,
+    /// What somebody else than the writer of its status can have changed: the generation (spec), and whether it is
+    /// being deleted.
+    pub revision: (i64, bool),
+    /// A budget that allows a disruption now (`status.disruptionsAllowed`).
+    pub allows: bool,
+    /// Its annotations, but for what kubectl keeps there of whole objects.
+    pub annotations: BTreeMap<String, String>,
+    /// Of a Node: what a run waits for. Of anything else: nothing that says something.
+    pub node: NodeState,
+    /// An EndpointSlice as a whole; none for anything else.
+    pub slice: Option<Box<Item<EndpointSlice>>>,
+}
+
+/// What of a Node is worth a look at once. The rest, such as taints and when it was last heard, is seen at the next look.
+#[derive(Debug, Clone, PartialEq, Eq, Default)]
+pub struct NodeState {
+    /// `spec.unschedulable`
+    pub unschedulable: bool,
+    /// The status of condition Ready; "" where it has none.
+    pub ready: String,
+    /// `status.nodeInfo.bootID`
+    pub boot_id: String,
+}
+
+/// What is watched.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub enum WatchTarget {
+    /// All records.
+    Records,
+    /// The EndpointSlice in which API servers list themselves.
+    ApiServers,
+    /// The node of this name.
+    Node(String),
+    /// The pods on the node of this name.
+    PodsOn(String),
+    /// All PodDisruptionBudgets.
+    Budgets,
+    /// All DaemonSets, kured's among them.
+    DaemonSets,
+    /// The EndpointSlices of this namespace.
+    SlicesIn(String),
+}
+
+/// What changed, one by one: first what is there, then each change. It ends when the server ends it.
+pub type WatchEvents = Pin<Box<dyn Stream<Item = Result<WatchEvent, String>> + Send>>;
+
+/// Opens watches. Nothing is opened anew by itself.
+pub trait Watches: Send + Sync {
+    /// Opens one, which the server ends after `limit`. The error is for people.
+    fn open(&self, watched: &WatchTarget, limit: Duration) -> BoxFuture<'static, Result<WatchEvents, String>>;
+}
+
+/// Watches for ever and calls `changed` for each object that changed. Ends when dropped.
+pub(super) async fn watch(
+    watches: &dyn Watches,
+    clock: &Clock,
+    watched: &WatchTarget,
+    mut changed: impl FnMut(WatchEvent) + Send,
+) {
+    let event = |event: Option<WatchEvent>| {
+        if let Some(change) = event {
+            changed(change);
+        }
+    };
+    watch_with_gaps(watches, clock, watched, event).await;
+}
+
+/// The same; `event` gets none where the watch ended: what changes until it begins anew is not told.
+pub(super) async fn watch_with_gaps(
+    watches: &dyn Watches,
+    clock: &Clock,
+    watched: &WatchTarget,
+    mut event: impl FnMut(Option<WatchEvent>) + Send,
+) {
+    loop {
+        let started = clock.instant();
+        let ended = watch_once(watches, clock, watched, &mut |change| event(Some(change))).await;
+        event(None);
+        if let Err(why) = &ended {
+            tracing::debug!(?watched, why, "the watch begins anew");
+        }
+        // A server that ends each watch at once must not be asked for the next one at once.
+        if ended.is_err() || clock.instant().duration_since(started) < RESTART_DELAY {
+            clock.sleep(RESTART_DELAY).await;
+        }
+    }
+}
+
+async fn watch_once(
+    watches: &dyn Watches,
+    clock: &Clock,
+    watched: &WatchTarget,
+    changed: &mut (impl FnMut(WatchEvent) + Send),
+) -> Result<(), String> {
+    let opening = watches.open(watched, SERVER_LIMIT);
+    let mut changes = clock.timeout(SILENCE_LIMIT, opening).await.map_err(|elapsed| elapsed.to_string())??;
+    while let Some(change) =
+        clock.timeout(SILENCE_LIMIT, changes.next()).await.map_err(|elapsed| elapsed.to_string())?
+    {
+        changed(change?);
+    }
+    Ok(())
+}
+
+/// Watches through a kube client.
+pub struct KubeWatches(kube::Client);
+
+impl KubeWatches {
+    /// Watches through this client.
+    #[must_use]
+    pub const fn new(client: kube::Client) -> Self {
+        Self(client)
+    }
+}
+
+impl Watches for KubeWatches {
+    fn open(&self, watched: &WatchTarget, limit: Duration) -> BoxFuture<'static, Result<WatchEvents, String>> {
+        let (path, separator) = match watched {
+            WatchTarget::Records => (RECORDS.to_owned(), '?'),
+            WatchTarget::ApiServers => (API_SERVERS.to_owned(), '&'),
+            WatchTarget::Node(name) => (format!("/api/v1/nodes?fieldSelector=metadata.name%3D{name}"), '&'),
+            WatchTarget::PodsOn(node) => (format!("/api/v1/pods?fieldSelector=spec.nodeName%3D{node}"), '&'),
+            WatchTarget::Budgets => (BUDGETS.to_owned(), '?'),
+            WatchTarget::DaemonSets => (DAEMON_SETS.to_owned(), '?'),
+            WatchTarget::SlicesIn(namespace) => {
+                (format!("/apis/discovery.k8s.io/v1/namespaces/{namespace}/endpointslices"), '?')
+            }
+        };
+        let uri = format!("{path}{separator}watch=1&timeoutSeconds={}", limit.as_secs());
+        let client = self.0.clone();
+        Box::pin(async move {
+            let request = http::Request::get(uri).body(Body::empty()).map_err(|error| error.to_string())?;
+            let response = client.send(request).await.map_err(|error| error.to_string())?;
+            if !response.status().is_success() {
+                return Err(format!("answer {}", response.status()));
+            }
+            let lines = Lines { body: response.into_body(), read: Vec::new() };
+            let changes: WatchEvents = Box::pin(stream::try_unfold(lines, Lines::next));
+            Ok(changes)
+        })
+    }
+}
+
+/// The lines of a watch's body.
+struct Lines {
+    body: Body,
+    /// What was read and not told yet.
+    read: Vec<u8>,
+}
+
+impl Lines {
+    /// The next change, and what follows it; none at the end.
+    async fn next(mut self) -> Result<Option<(WatchEvent, Self)>, String> {
+        loop {
+            while let Some(end) = self.read.iter().position(|byte| *byte == b'\n') {
+                let line: Vec<u8> = self.read.drain(..=end).collect();
+                if let Some(changed) = parse_event(&line) {
+                    return Ok(Some((changed, self)));
+                }
+            }
+            if self.read.len() > LINE_LIMIT {
+                return Err("a line of the watch is too long".to_owned());
+            }
+            match self.body.frame().await {
+                None => return Ok(None),
+                Some(frame) => {
+                    let frame = frame.map_err(|error| error.to_string())?;
+                    self.read.extend_from_slice(frame.data_ref().map_or(&[][..], |data| data));
+                }
+            }
+        }
+    }
+}
+
+/// What a line tells; none for one that names no object, such as an error.
+fn parse_event(line: &[u8]) -> Option<WatchEvent> {
+    let event: Value = serde_json::from_slice(line).ok()?;
+    let gone = event.get("type").and_then(Value::as_str) == Some("DELETED");
+    WatchEvent::of(event.get("object")?, gone)
+}
+
+impl WatchEvent {
+    /// Of an object; none if it has no name.
+    #[must_use]
+    pub fn of(object: &Value, gone: bool) -> Option<Self> {
+        let metadata = object.get("metadata")?;
+        let name = metadata.get("name")?.as_str()?;
+        let generation = metadata.get("generation").and_then(Value::as_i64).unwrap_or_default();
+        let deleting = metadata.get("deletionTimestamp").is_some_and(|at| !at.is_null());
+        let allowed = object.pointer("/status/disruptionsAllowed").and_then(Value::as_i64);
+        let allows = allowed.is_some_and(|allowed| allowed > 0);
+        let annotations = metadata.get("annotations").and_then(Value::as_object).into_iter().flatten();
+        let annotations = annotations
+            .filter(|(key, _)| !key.starts_with("kubectl.kubernetes.io/"))
+            .filter_map(|(key, value)| Some((key.clone(), value.as_str()?.to_owned())))
+            .collect();
+        let name = match metadata.get("namespace").and_then(Value::as_str) {
+            Some(namespace) => format!("{namespace}/{name}"),
+            None => name.to_owned(),
+        };
+        let uid = metadata.get("uid").and_then(Value::as_str).unwrap_or_default().to_owned();
+        let is_slice = object.get("kind").and_then(Value::as_str) == Some(EndpointSlice::SPEC.kind);
+        let (node, slice) = (NodeState::of(object), is_slice.then(|| Box::new(EndpointSlice::item(object))));
+        Some(Self { name, uid, gone, revision: (generation, deleting), allows, annotations, node, slice })
+    }
+}
+
+impl NodeState {
+    fn of(object: &Value) -> Self {
+        let text = |value: Option<&Value>| value.and_then(Value::as_str).unwrap_or_default().to_owned();
+        let conditions = object.pointer("/status/conditions").and_then(Value::as_array).into_iter().flatten();
+        let mut ready = conditions.filter(|one| one.get("type").and_then(Value::as_str) == Some("Ready"));
+        Self {
+            unschedulable: object.pointer("/spec/unschedulable").and_then(Value::as_bool).unwrap_or_default(),
+            ready: text(ready.next().and_then(|one| one.get("status"))),
+            boot_id: text(object.pointer("/status/nodeInfo/bootID")),
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// A server that ends each watch as soon as it has begun.
+    struct Ends(std::sync::atomic::AtomicU32);
+
+    impl Watches for Ends {
+        fn open(&self, _: &WatchTarget, _: Duration) -> BoxFuture<'static, Result<WatchEvents, String>> {
+            self.0.fetch_add(1, std::sync::atomic::Ordering::Relaxed);
+            Box::pin(async { Ok(Box::pin(stream::empty()) as WatchEvents) })
+        }
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn delays_restart_of_a_watch_that_ends_immediately() {
+        let clock = Clock::simulated("2026-11-30T02:00:00Z".parse().expect("a time"));
+        let (server, mut gaps) = (Ends(std::sync::atomic::AtomicU32::new(0)), 0);
+        let minute = Duration::from_secs(60);
+        let watching = watch_with_gaps(&server, &clock, &WatchTarget::Budgets, |_| gaps += 1);
+        assert!(clock.timeout(minute, watching).await.is_err(), "it never ends");
+        let opened = server.0.into_inner();
+        assert!((12..=13).contains(&opened) && (12..=13).contains(&gaps), "{opened} watches, {gaps} times blind");
+    }
+
+    #[test]
+    fn node_state_covers_what_a_run_waits_for() {
+        let base = serde_json::json!({"metadata": {"name": "n"}, "spec": {},
+            "status": {"nodeInfo": {"bootID": "b"}, "conditions": [{"type": "Ready", "status": "True"}]}});
+        let rows = [
+            (
+                "when it was last heard",
+                "/status/conditions/0",
+                serde_json::json!({"type": "Ready", "status": "True", "lastHeartbeatTime": "x"}),
+                false,
+            ),
+            ("a taint", "/spec", serde_json::json!({"taints": [{"key": "k"}]}), false),
+            ("cordoned", "/spec", serde_json::json!({"unschedulable": true}), true),
+            ("not Ready", "/status/conditions/0/status", serde_json::json!("Unknown"), true),
+            ("booted", "/status/nodeInfo/bootID", serde_json::json!("c"), true),
+        ];
+        for (row, pointer, value, expected) in rows {
+            let mut other = base.clone();
+            *other.pointer_mut(pointer).expect("is there") = value;
+            let states = [&base, &other].map(|node| WatchEvent::of(node, false).expect("a name").node);
+            assert_eq!(states[0] != states[1], expected, "{row}");
+        }
+    }
+
+    #[test]
+    fn parses_event_lines() {
+        let rows = [
+            (r#"{"type":"MODIFIED","object":{"metadata":{"name":"a","generation":2}}}"#, Some(("a", (2, false)))),
+            (
+                r#"{"type":"MODIFIED","object":{"metadata":{"name":"a","generation":3,"deletionTimestamp":"x"}}}"#,
+                Some(("a", (3, true))),
+            ),
+            (r#"{"type":"ADDED","object":{"metadata":{"name":"n"}}}"#, Some(("n", (0, false)))),
+            (r#"{"type":"ADDED","object":{"metadata":{"name":"n","namespace":"s"}}}"#, Some(("s/n", (0, false)))),
+            (r#"{"type":"ERROR","object":{"code":410}}"#, None),
+            ("rubbish", None),
+        ];
+        for (line, expected) in rows {
+            let found = parse_event(line.as_bytes());
+            let found = found.as_ref().map(|changed| (changed.name.as_str(), changed.revision));
+            assert_eq!(found, expected, "{line}");
+        }
+        for (line, expected) in [
+            (r#"{"type":"MODIFIED","object":{"metadata":{"name":"a","uid":"u"}}}"#, ("u", false)),
+            (r#"{"type":"DELETED","object":{"metadata":{"name":"a","uid":"u"}}}"#, ("u", true)),
+            (r#"{"type":"DELETED","object":{"metadata":{"name":"a"}}}"#, ("", true)),
+        ] {
+            let found = parse_event(line.as_bytes()).map(|changed| (changed.uid, changed.gone));
+            assert_eq!(found, Some((expected.0.to_owned(), expected.1)), "{line}");
+        }
+        let line = r#"{"object":{"metadata":{"name":"a","annotations":{"k":"v","kubectl.kubernetes.io/last":"x"}}}}"#;
+        let found = parse_event(line.as_bytes()).map(|changed| changed.annotations);
+        assert_eq!(found, Some(BTreeMap::from([("k".to_owned(), "v".to_owned())])));
+    }
+}

@@ -1,0 +1,364 @@
+//! Drives one candidate: sends what the pure step wants, wakes it, and shows what came of it.
+
+use std::future::Future;
+use std::pin::Pin;
+use std::sync::Arc;
+use std::time::Duration;
+
+use maint_core::config::Election;
+use maint_core::election::{
+    Action, Availability, Event, EventKind, InvalidTiming, LeaseResponse, LeaseTiming, Lost, Request, State, Term, step,
+};
+use tokio::sync::{mpsc, oneshot, watch};
+
+use super::guard::{LeaseGuard, Validity};
+use super::store::LeaseStore;
+use crate::runtime::{Env, Instant};
+
+/// Who leads, as this replica knows it.
+#[derive(Debug, Clone, PartialEq)]
+pub enum Leadership {
+    /// Nothing is known yet, or nothing could be read for a whole duration of the Lease.
+    Unknown,
+    /// Another replica leads, or nobody.
+    Following {
+        /// Its identity: pod name, `_`, a random suffix.
+        holder: Option<String>,
+    },
+    /// This replica leads.
+    Leading(LeaseGuard),
+    /// This replica led and lost the Lease. It will not stand again: the process must end.
+    Lost(Lost),
+    /// The candidacy ended without a loss: resigned, or its task is gone.
+    Resigned,
+}
+
+/// How giving the Lease up went.
+#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+pub enum Release {
+    /// Another replica can take it at once, or we held none.
+    Confirmed,
+    /// The API did not confirm it: it runs out by itself.
+    Unconfirmed,
+}
+
+/// The candidate cannot stand.
+#[derive(Debug, Clone, PartialEq, Eq, thiserror::Error)]
+pub enum ElectionError {
+    /// The settings make no sense.
+    #[error(transparent)]
+    Settings(#[from] InvalidTiming),
+}
+
+impl ElectionError {
+    /// Label of metrics and Events.
+    #[must_use]
+    pub const fn category(&self) -> &'static str {
+        match self {
+            Self::Settings(_) => "settings",
+        }
+    }
+}
+
+/// The candidacy is over: its task has ended.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, thiserror::Error)]
+#[error("the candidacy is over")]
+pub struct ElectionStopped;
+
+/// A candidate at work. Dropping all of its handles ends it and its tenure, without releasing the Lease.
+#[derive(Debug, Clone)]
+pub struct Candidacy {
+    identity: Arc<str>,
+    leadership: watch::Receiver<Leadership>,
+    commands: mpsc::Sender<Command>,
+}
+
+#[derive(Debug)]
+enum Command {
+    Abstain(bool),
+    KnownTerm(Term),
+    Release { resign: bool, done: oneshot::Sender<Release> },
+}
+
+impl Candidacy {
+    /// Pod name, `_`, a random suffix of this process.
+    #[must_use]
+    pub fn identity(&self) -> &str {
+        &self.identity
+    }
+
+    /// Who leads, and every change of it.
+    #[must_use]
+    pub fn leadership(&self) -> watch::Receiver<Leadership> {
+        self.leadership.clone()
+    }
+
+    /// While true, a Lease that somebody released is left to others; one that nobody renews is taken all the same. A
+    /// leader goes on until it releases.
+    ///
+    /// # Errors
+    /// If the candidacy is over.
+    pub async fn abstain(&self, abstains: bool) -> Result<(), ElectionStopped> {
+        self.commands.send(Command::Abstain(abstains)).await.map_err(|_| ElectionStopped)
+    }
+
+    /// Tells the highest term found in records. The next tenure has a higher one, even if somebody deleted the Lease.
+    ///
+    /// # Errors
+    /// If the candidacy is over.
+    pub async fn known_term(&self, term: Term) -> Result<(), ElectionStopped> {
+        self.commands.send(Command::KnownTerm(term)).await.map_err(|_| ElectionStopped)
+    }
+
+    /// Gives the Lease up and waits like any other candidate. **Only after all guarded work has stopped**: the guard
+    /// ends with the call, and another replica may act before it returns.
+    ///
+    /// # Errors
+    /// If the candidacy is over.
+    pub async fn release(&self) -> Result<Release, ElectionStopped> {
+        self.leave(false).await
+    }
+
+    /// Gives the Lease up and ends the candidacy. **Only after all guarded work has stopped.**
+    ///
+    /// # Errors
+    /// If the candidacy is over already.
+    pub async fn resign(&self) -> Result<Release, ElectionStopped> {
+        self.leave(true).await
+    }
+
+    async fn leave(&self, resign: bool) -> Result<Release, ElectionStopped> {
+        let (done, released) = oneshot::channel();
+        self.commands.send(Command::Release { resign, done }).await.map_err(|_| ElectionStopped)?;
+        released.await.map_err(|_| ElectionStopped)
+    }
+}
+
+/// Stands as a candidate for the Lease of `store`.
+///
+/// # Errors
+/// If the settings make no sense.
+pub fn start_election<S: LeaseStore>(
+    env: &Env,
+    store: S,
+    settings: &Election,
+    pod: &str,
+) -> Result<Candidacy, ElectionError> {
+    let (candidacy, work) = candidate(env, store, settings, pod)?;
+    env.tasks.spawn(work);
+    Ok(candidacy)
+}
+
+/// A candidate and the work of its task.
+pub(super) fn candidate<S: LeaseStore>(
+    env: &Env,
+    store: S,
+    settings: &Election,
+    pod: &str,
+) -> Result<(Candidacy, impl Future<Output = ()> + Send + 'static), ElectionError> {
+    let limits = LeaseTiming::try_from(settings)?;
+    // A restarted process is another candidate: what its predecessor left on its way may still arrive.
+    let identity = format!("{pod}_{}", env.rng.suffix(10));
+    let (shown, leadership) = watch::channel(Leadership::Unknown);
+    let (commands, receiver) = mpsc::channel(8);
+    let elector = Elector {
+        env: env.clone(),
+        store: Arc::new(store),
+        origin: env.clock.instant(),
+        state: State::new(identity.clone(), limits),
+        publisher: LeadershipPublisher(shown),
+        in_flight: None,
+        wake: None,
+        leaving: Vec::new(),
+        resigns: false,
+        limits,
+        availability: watch::Sender::default(),
+    };
+    Ok((Candidacy { identity: identity.into(), leadership, commands }, elector.run(receiver)))
+}
+
+struct Elector<S> {
+    env: Env,
+    store: Arc<S>,
+    origin: Instant,
+    state: State,
+    publisher: LeadershipPublisher,
+    in_flight: Option<Pin<Box<dyn Future<Output = LeaseResponse> + Send>>>,
+    wake: Option<Instant>,
+    leaving: Vec<oneshot::Sender<Release>>,
+    resigns: bool,
+    limits: LeaseTiming,
+    availability: watch::Sender<Availability>,
+}
+
+/// What is shown. However the task ends, its guard ends with it.
+struct LeadershipPublisher(watch::Sender<Leadership>);
+
+impl LeadershipPublisher {
+    fn publish(&self, now: Leadership) {
+        self.0.send_if_modified(|shown| {
+            if *shown == now {
+                return false;
+            }
+            if let Leadership::Leading(guard) = shown {
+                guard.end();
+            }
+            *shown = now;
+            true
+        });
+    }
+}
+
+impl Drop for LeadershipPublisher {
+    fn drop(&mut self) {
+        let lost = matches!(&*self.0.borrow(), Leadership::Lost(_));
+        if !lost {
+            self.publish(Leadership::Resigned);
+        }
+    }
+}
+
+impl<S: LeaseStore> Elector<S> {
+    async fn run(mut self, mut receiver: mpsc::Receiver<Command>) {
+        let mut kind = EventKind::Wake;
+        loop {
+            let event = Event { at: self.elapsed(), wall: self.env.clock.now(), kind };
+            let (state, actions) = step(self.state.clone(), event);
+            self.state = state;
+            for action in actions {
+                self.perform(action);
+            }
+            if self.state.is_lost() || (self.resigns && self.leaving.is_empty()) {
+                return;
+            }
+            let Some(next) = self.next(&mut receiver).await else { return };
+            kind = next;
+        }
+    }
+
+    /// Waits for the next event; none when nobody holds a handle any more.
+    async fn next(&mut self, receiver: &mut mpsc::Receiver<Command>) -> Option<EventKind> {
+        let clock = self.env.clock.clone();
+        let valid_until = self.state.valid_until().map(|until| self.origin + until);
+        let at = |instant: Option<Instant>| {
+            let clock = clock.clone();
+            async move {
+                match instant {
+                    Some(instant) => clock.sleep_until(instant).await,
+                    None => std::future::pending().await,
+                }
+            }
+        };
+        tokio::select! {
+            biased;
+            () = at(valid_until) => Some(EventKind::Wake),
+            answer = next_response(&mut self.in_flight) => {
+                self.in_flight = None;
+                self.availability.send_modify(|known| known.observe(&answer, &self.limits, clock.now()));
+                Some(EventKind::Response(answer))
+            }
+            command = receiver.recv() => command.map(|command| self.handle_command(command)),
+            () = at(self.wake), if self.in_flight.is_none() => {
+                self.wake = None;
+                Some(EventKind::Wake)
+            }
+        }
+    }
+
+    fn handle_command(&mut self, command: Command) -> EventKind {
+        match command {
+            Command::Abstain(abstains) => EventKind::Abstain(abstains),
+            Command::KnownTerm(term) => EventKind::KnownTerm(term),
+            Command::Release { resign, done } => {
+                // The guard ends before the request that lets others act is sent.
+                if matches!(&*self.publisher.0.borrow(), Leadership::Leading(_)) {
+                    self.publish_following();
+                }
+                self.resigns |= resign;
+                self.leaving.push(done);
+                EventKind::Release
+            }
+        }
+    }
+
+    fn publish_following(&self) {
+        self.publisher.publish(Leadership::Following { holder: None });
+    }
+
+    fn perform(&mut self, action: Action) {
+        match action {
+            Action::Send { request, limit } => self.send(request, limit),
+            Action::WakeAt { at, jitter_percent } => {
+                let wait = at.saturating_sub(self.elapsed());
+                self.wake = Some(self.env.clock.instant() + self.env.rng.jitter(wait, jitter_percent));
+            }
+            Action::Lead { term, valid_until } => {
+                let guard = LeaseGuard::new(
+                    term,
+                    self.env.clock.clone(),
+                    self.validity(valid_until),
+                    self.availability.subscribe(),
+                );
+                tracing::info!(%term, "leading");
+                self.publisher.publish(Leadership::Leading(guard));
+            }
+            Action::Renewed { valid_until } => {
+                if let Leadership::Leading(guard) = &*self.publisher.0.borrow() {
+                    guard.renew(self.validity(valid_until));
+                }
+            }
+            Action::Follow { holder } => self.publisher.publish(Leadership::Following { holder }),
+            Action::Unknown => self.publisher.publish(Leadership::Unknown),
+            Action::Lost(why) => {
+                tracing::error!(%why, "leadership lost");
+                self.publisher.publish(Leadership::Lost(why));
+            }
+            Action::Released { confirmed } => {
+                let release = if confirmed { Release::Confirmed } else { Release::Unconfirmed };
+                for done in self.leaving.drain(..) {
+                    // Who asked may be gone; the Lease is released all the same.
+                    let _ = done.send(release);
+                }
+            }
+        }
+    }
+
+    fn send(&mut self, request: Request, limit: Duration) {
+        let (store, clock) = (Arc::clone(&self.store), self.env.clock.clone());
+        self.in_flight = Some(Box::pin(async move {
+            let attempt = async {
+                match request {
+                    Request::Get => store.get().await,
+                    Request::Create(record) => store.create(record).await,
+                    Request::Update(record, version) => store.update(record, version).await,
+                }
+            };
+            let answer = clock
+                .timeout(limit, attempt)
+                .await
+                .unwrap_or_else(|elapsed| LeaseResponse::Failed(elapsed.to_string()));
+            if let LeaseResponse::Failed(why) = &answer {
+                tracing::warn!(%why, "the Lease could not be read or written");
+                store.fail_over();
+            }
+            answer
+        }));
+    }
+
+    fn elapsed(&self) -> Duration {
+        self.env.clock.instant().duration_since(self.origin)
+    }
+
+    fn validity(&self, valid_until: Duration) -> Validity {
+        let left = valid_until.saturating_sub(self.elapsed());
+        let wall_until = self.env.clock.now().saturating_add(left).unwrap_or(jiff::Timestamp::MIN);
+        Validity { until: self.origin + valid_until, wall_until }
+    }
+}
+
+async fn next_response(in_flight: &mut Option<Pin<Box<dyn Future<Output = LeaseResponse> + Send>>>) -> LeaseResponse {
+    match in_flight {
+        Some(request) => request.await,
+        None => std::future::pending().await,
+    }
+}

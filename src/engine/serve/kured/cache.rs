@@ -1,0 +1,224 @@
+//! What a replica remembers of questions: when each node was last looked at, and the last refusal.
+//!
+//! A go is never remembered. Only nodes that were seen to exist have a place here; how often unknown names may cost a
+//! look is one figure for all of them.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use jiff::Timestamp;
+use maint_core::api::{QueryOrigin, Time};
+use maint_core::kured::response::QueryDecision;
+use serde_json::{Value, json};
+
+use crate::runtime::Instant;
+
+/// Least time between two looks at the cluster for one node and one kind of sender.
+pub(super) const READ_INTERVAL: Duration = Duration::from_secs(2);
+/// Looks a second for names that are not known yet.
+const UNKNOWN_READS_PER_SECOND: u32 = 20;
+/// Nodes remembered; beyond it the one that asked longest ago is forgotten.
+const MAX_NODES: usize = 10_000;
+
+/// What is remembered of all nodes.
+#[derive(Debug, Default)]
+pub(super) struct QueryCache {
+    nodes: BTreeMap<String, NodeEntry>,
+    /// Beginning of the present second of looks for unknown names, and how many there were.
+    unknown: Option<(Instant, u32)>,
+}
+
+/// What is remembered of one node.
+#[derive(Debug, Default)]
+struct NodeEntry {
+    /// Last looks: for kured's own addresses, and for all others, so that nobody else can use up kured's.
+    last_read: [Option<Instant>; 2],
+    refusal: Option<QueryDecision>,
+    /// Addresses of kured on the node, as last seen.
+    addresses: Vec<String>,
+    /// When it was last asked, what was answered, where from.
+    last_query: Option<(Timestamp, String, Option<QueryOrigin>)>,
+    /// A note of a question is on its way.
+    writing: bool,
+}
+
+/// What to do with a question.
+#[derive(Debug, PartialEq)]
+pub(super) enum Admission {
+    /// Look at the cluster.
+    Read,
+    /// Answer this.
+    Cached(QueryDecision),
+}
+
+impl QueryCache {
+    /// Decides about a question that came in now.
+    pub fn admit(&mut self, node: &str, address: Option<&str>, now: Instant) -> Admission {
+        let Some(entry) = self.nodes.get_mut(node) else {
+            let used = match self.unknown {
+                Some((since, used)) if now.duration_since(since) < Duration::from_secs(1) => (since, used + 1),
+                _ => (now, 1),
+            };
+            if used.1 > UNKNOWN_READS_PER_SECOND {
+                return Admission::Cached(QueryDecision::deny(format!("too many questions at once to look at {node}")));
+            }
+            self.unknown = Some(used);
+            return Admission::Read;
+        };
+        let kured = address.is_some_and(|address| entry.addresses.iter().any(|known| known == address));
+        let last_read = &mut entry.last_read[usize::from(!kured)];
+        if last_read.is_none_or(|last| now.duration_since(last) >= READ_INTERVAL) {
+            *last_read = Some(now);
+            return Admission::Read;
+        }
+        let again = || QueryDecision::deny(format!("{node} was asked for a moment ago; only a fresh look can say go"));
+        Admission::Cached(entry.refusal.clone().unwrap_or_else(again))
+    }
+
+    /// Keeps what came of a look, `existing` being whether the node exists, as far as that is known.
+    pub fn store(
+        &mut self,
+        node: &str,
+        answer: &QueryDecision,
+        existing: Option<bool>,
+        (at, now): (Timestamp, Instant),
+    ) {
+        match existing {
+            Some(false) => {
+                self.nodes.remove(node);
+                return;
+            }
+            None if !self.nodes.contains_key(node) => return,
+            Some(true) | None => {}
+        }
+        if self.nodes.len() >= MAX_NODES && !self.nodes.contains_key(node) {
+            self.evict_oldest();
+        }
+        let new = !self.nodes.contains_key(node);
+        let entry = self.nodes.entry(node.to_owned()).or_default();
+        if new {
+            entry.last_read = [Some(now), Some(now)];
+        }
+        entry.refusal = (*answer != QueryDecision::Allow).then(|| answer.clone());
+        let source = entry.last_query.as_ref().and_then(|(.., source)| *source);
+        entry.last_query = Some((at, answer.message(), source));
+    }
+
+    /// Marks that a note of the node's question is being written; false where one is already.
+    pub fn start_write(&mut self, node: &str) -> bool {
+        self.nodes.get_mut(node).is_some_and(|entry| !std::mem::replace(&mut entry.writing, true))
+    }
+
+    /// The note is written or given up.
+    pub fn end_write(&mut self, node: &str) {
+        if let Some(entry) = self.nodes.get_mut(node) {
+            entry.writing = false;
+        }
+    }
+
+    /// Keeps where kured is on the node, and where the last question came from.
+    pub fn set_source(&mut self, node: &str, addresses: Vec<String>, source: QueryOrigin) {
+        if let Some(entry) = self.nodes.get_mut(node) {
+            entry.addresses = addresses;
+            if let Some((.., known)) = &mut entry.last_query {
+                *known = Some(source);
+            }
+        }
+    }
+
+    /// What each node was answered last, by name, for people.
+    pub fn status(&self) -> Value {
+        let status = self.nodes.iter().filter_map(|(node, entry)| {
+            let (at, answer, source) = entry.last_query.as_ref()?;
+            Some(json!({"node": node, "at": Time::from(*at), "answer": answer, "source": source}))
+        });
+        Value::Array(status.collect())
+    }
+
+    fn evict_oldest(&mut self) {
+        let oldest = self.nodes.iter().min_by_key(|(_, entry)| entry.last_query.as_ref().map(|(at, ..)| *at));
+        if let Some(name) = oldest.map(|(name, _)| name.clone()) {
+            self.nodes.remove(&name);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::runtime::Clock;
+
+    const KURED: Option<&str> = Some("10.42.1.7");
+    const OTHER: Option<&str> = Some("10.42.1.8");
+
+    fn setup() -> (QueryCache, Instant, Timestamp) {
+        (QueryCache::default(), Clock::real().instant(), Timestamp::UNIX_EPOCH)
+    }
+
+    #[test]
+    fn caches_refusals_for_two_seconds_but_never_grants() {
+        let (mut cache, now, at) = setup();
+        let no = QueryDecision::deny("worker2 waits");
+        let after = |milliseconds| now + Duration::from_millis(milliseconds);
+        assert_eq!(cache.admit("worker2", KURED, now), Admission::Read);
+        cache.store("worker2", &no, Some(true), (at, now));
+        assert_eq!(cache.admit("worker2", KURED, after(1_999)), Admission::Cached(no.clone()));
+        assert_eq!(cache.admit("worker2", KURED, after(2_000)), Admission::Read);
+        cache.store("worker2", &QueryDecision::Allow, Some(true), (at, after(2_000)));
+        let Admission::Cached(answer) = cache.admit("worker2", KURED, after(2_300)) else { panic!("no look yet") };
+        assert!(matches!(answer, QueryDecision::Deny(_)), "{answer:?}");
+        // What could not be read keeps the node known.
+        cache.store("worker2", &no, None, (at, after(2_000)));
+        assert_eq!(cache.admit("worker2", KURED, after(2_300)), Admission::Cached(no));
+    }
+
+    #[test]
+    fn other_clients_cannot_use_up_kureds_rate_limit() {
+        let (mut cache, now, at) = setup();
+        let no = QueryDecision::deny("a");
+        cache.store("worker2", &no, Some(true), (at, now));
+        cache.set_source("worker2", vec!["10.42.1.7".to_owned()], QueryOrigin::Kured);
+        let later = now + READ_INTERVAL;
+        assert_eq!(cache.admit("worker2", OTHER, later), Admission::Read);
+        assert_eq!(cache.admit("worker2", OTHER, later), Admission::Cached(no.clone()));
+        assert_eq!(cache.admit("worker2", KURED, later), Admission::Read);
+        assert_eq!(cache.admit("worker2", KURED, later), Admission::Cached(no));
+    }
+
+    #[test]
+    fn unknown_names_are_rate_limited_and_not_cached() {
+        let (mut cache, now, at) = setup();
+        let mut reads = 0;
+        for number in 0..500 {
+            let name = format!("nobody-{number}");
+            if cache.admit(&name, OTHER, now) == Admission::Read {
+                reads += 1;
+                cache.store(&name, &QueryDecision::error("there is no such node"), Some(false), (at, now));
+            }
+        }
+        assert_eq!((reads, cache.nodes.len()), (UNKNOWN_READS_PER_SECOND, 0));
+        assert_eq!(cache.admit("nobody", OTHER, now + Duration::from_secs(1)), Admission::Read);
+        for number in 0..MAX_NODES + 5 {
+            let at = Timestamp::from_second(i64::try_from(number).expect("small")).expect("a time");
+            cache.store(&format!("node-{number}"), &QueryDecision::deny("a"), Some(true), (at, now));
+        }
+        assert_eq!(cache.nodes.len(), MAX_NODES);
+        assert!(!cache.nodes.contains_key("node-0") && cache.nodes.contains_key("node-5"));
+    }
+
+    #[test]
+    fn allows_one_write_per_node_at_a_time() {
+        let (mut cache, now, at) = setup();
+        assert!(!cache.start_write("worker2"), "not known");
+        cache.store("worker2", &QueryDecision::deny("a"), Some(true), (at, now));
+        assert!(cache.start_write("worker2"));
+        assert!(!cache.start_write("worker2"));
+        cache.end_write("worker2");
+        assert!(cache.start_write("worker2"));
+        cache.set_source("worker2", vec![], QueryOrigin::Elsewhere);
+        let status = cache.status();
+        assert_eq!(status[0]["node"], "worker2");
+        assert_eq!((&status[0]["answer"], &status[0]["source"]), (&json!("maint: a"), &json!("elsewhere")));
+        assert_eq!(status[0]["at"], "1970-01-01T00:00:00Z");
+    }
+}

@@ -1,0 +1,133 @@
+//! What is answered, and when.
+
+use super::*;
+
+#[tokio::test(start_paused = true)]
+async fn a_grant_requires_a_fresh_read() {
+    let fixture = Fixture::simulated();
+    assert_eq!(fixture.query(KURED).await, "go");
+    // As after a drain that failed: kured asks again at once.
+    let again = "maint: worker2 was asked for a moment ago; only a fresh look can say go";
+    assert_eq!(fixture.query(KURED).await, again);
+    fixture.wait_for_rate_limit().await;
+    fixture.change(|world| world.records[0]["status"]["kured"]["closing"] = json!({"epoch": 2}));
+    assert_eq!(fixture.query(KURED).await, "maint: worker2: its go was withdrawn");
+    // The record was withdrawn between the two, and memory knows the refusal only.
+    fixture.change(|world| world.records[0]["status"]["kured"]["closing"] = Value::Null);
+    assert_eq!(fixture.query(KURED).await, "maint: worker2: its go was withdrawn");
+    fixture.wait_for_rate_limit().await;
+    assert_eq!(fixture.query(KURED).await, "go");
+    assert_eq!(fixture.fake.reads.load(Ordering::SeqCst), 3);
+    // The leader is lost: nobody renews what it granted.
+    fixture.env.clock.sleep(Duration::from_secs(30)).await;
+    assert!(fixture.query(KURED).await.starts_with("maint: worker2: its go ended at "));
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_timeout_is_a_refusal() {
+    for delay in [Duration::from_millis(801), Duration::from_secs(2), Duration::from_secs(86_400)] {
+        let fixture = Fixture::simulated();
+        fixture.change(|world| world.delay = delay);
+        let started = fixture.env.clock.instant();
+        let reply = fixture.handler.respond("worker2", KURED).await;
+        assert_eq!(fixture.env.clock.instant().duration_since(started), BUDGET, "{delay:?}");
+        assert_eq!(verdict(&reply), "maint: the API server did not answer in time for worker2", "{delay:?}");
+    }
+    let fixture = Fixture::simulated();
+    fixture.change(|world| world.delay = Duration::from_millis(799));
+    assert_eq!(fixture.query(KURED).await, "go");
+}
+
+#[tokio::test(start_paused = true)]
+async fn concurrent_queries_cause_few_reads() {
+    let fixture = Fixture::simulated();
+    fixture.change(|world| world.delay = Duration::from_millis(500));
+    let queries = (0..500).map(|number| {
+        let (handler, node) = (Arc::clone(&fixture.handler), format!("worker{number}"));
+        async move { handler.respond(&node, OTHER).await }
+    });
+    let started = fixture.env.clock.instant();
+    let texts: Vec<String> = futures_util::future::join_all(queries).await.iter().map(verdict).collect();
+    assert!(fixture.env.clock.instant().duration_since(started) <= BUDGET);
+    assert_eq!(texts.iter().filter(|text| *text == "go").count(), 1, "worker2 alone has a grant");
+    assert!(texts.iter().all(|text| text == "go" || text.starts_with("maint: ")));
+    let most = fixture.fake.max_concurrent.load(Ordering::SeqCst);
+    assert!(most <= MAX_CONCURRENT_READS, "{most}");
+    // The same node, known by now.
+    fixture.wait_for_rate_limit().await;
+    let before = fixture.fake.reads.load(Ordering::SeqCst);
+    let queries = (0..500).map(|_| {
+        let handler = Arc::clone(&fixture.handler);
+        async move { handler.respond("worker2", OTHER).await }
+    });
+    let texts: Vec<String> = futures_util::future::join_all(queries).await.iter().map(verdict).collect();
+    assert_eq!(texts.iter().filter(|text| *text == "go").count(), 1);
+    assert_eq!(fixture.fake.reads.load(Ordering::SeqCst) - before, 1);
+    println!("figure kured.looks_of_500_questions {} looks", fixture.fake.reads.load(Ordering::SeqCst));
+}
+
+#[tokio::test(start_paused = true)]
+async fn an_invalid_node_name_causes_no_read() {
+    let fixture = Fixture::simulated();
+    let long = "a".repeat(254);
+    for name in ["", "$(KURED_NODE_ID)", "Worker2", "worker2,metadata.name!=x", "a..b", "-a", "a-", "wörker", &long] {
+        let reply = fixture.handler.respond(name, KURED).await;
+        assert_eq!(reply.status, 422, "{name}");
+    }
+    assert_eq!(fixture.fake.reads.load(Ordering::SeqCst), 0);
+    let reply = fixture.handler.respond("worker7", KURED).await;
+    assert_eq!(verdict(&reply), "maint: there is no node worker7: is kured's --node-id the node's name?");
+    assert_eq!((fixture.fake.writes(), fixture.env.tasks.count()), (vec![], 0));
+}
+
+#[tokio::test(start_paused = true)]
+async fn queries_prometheus_only_before_a_grant() {
+    let url = "http://prometheus:9090/api/v1/query?query=ALERTS".to_owned();
+    let vector = |samples: &str| {
+        Ok((200, format!(r#"{{"status":"success","data":{{"resultType":"vector","result":[{samples}]}}}}"#)))
+    };
+    let alert = r#"{"metric":{"alertname":"NodeDown","alertstate":"pending"},"value":[1,"1"]}"#;
+    let rows: [(&str, Option<Result<(u16, String), String>>, &str); 5] = [
+        ("no alerts", Some(vector("")), "go"),
+        ("an alert", Some(vector(alert)), "maint: alerts of Prometheus: NodeDown"),
+        ("refused", Some(Err("refused".to_owned())), "maint: Prometheus could not be asked: refused"),
+        ("500", Some(Ok((500, String::new()))), "maint: Prometheus answered 500 without JSON"),
+        ("hangs", None, "maint: Prometheus could not be asked: no answer within 0.5 s"),
+    ];
+    for (row, answer, expected) in rows {
+        let prometheus = |settings: &mut Settings| settings.kured.prometheus = "http://prometheus:9090/".to_owned();
+        let fixture = Fixture::new(crate::testing::env(), prometheus);
+        fixture.pages.responses.lock().expect("lock").extend(answer.map(|answer| (url.clone(), answer)));
+        let started = fixture.env.clock.instant();
+        assert_eq!(verdict(&fixture.handler.respond("worker2", KURED).await), expected, "{row}");
+        assert!(fixture.env.clock.instant().duration_since(started) <= BUDGET, "{row}");
+        fixture.wait_for_rate_limit().await;
+        fixture.change(|world| world.records[0]["status"]["intent"] = Value::Null);
+        assert_ne!(fixture.query(KURED).await, "go", "{row}");
+        assert_eq!(fixture.pages.requests.lock().expect("lock").len(), 1, "{row}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn refusals_are_errors_if_kured_filters_alerts() {
+    let fixture = Fixture::simulated();
+    fixture.change(|world| {
+        world.records.clear();
+        world.daemon_set["spec"]["template"]["spec"]["containers"][0]["args"] = json!(["--alert-filter-regexp=^maint"]);
+    });
+    assert_eq!(fixture.handler.respond("worker2", KURED).await.status, 422);
+    fixture.wait_for_rate_limit().await;
+    fixture.change(|world| world.daemon_set["spec"]["template"]["spec"]["containers"][0]["args"] = json!([]));
+    assert_eq!(fixture.handler.respond("worker2", KURED).await.status, 200);
+}
+
+#[tokio::test(start_paused = true)]
+async fn status_shows_the_last_query() {
+    let fixture = Fixture::simulated();
+    fixture.query(KURED).await;
+    let shown = fixture.handler.status();
+    assert_eq!(
+        (&shown[0]["node"], &shown[0]["answer"], &shown[0]["source"]),
+        (&json!("worker2"), &json!("go"), &json!("kured"))
+    );
+}

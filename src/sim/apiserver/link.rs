@@ -1,0 +1,169 @@
+//! A client's way to one API server: where servers are cut, and where faults happen. Both shells go through it.
+
+use std::future::pending;
+use std::io::ErrorKind;
+use std::task::Poll;
+use std::time::Duration;
+
+use jiff::Timestamp;
+
+use super::error::StatusError;
+use super::http::{Cluster, Cut, Inner};
+use crate::faults::{Fault, FaultKind};
+
+/// Something that is asked of an API server, in whatever form.
+pub trait ServerCall {
+    /// What it is answered with.
+    type Response;
+
+    /// Whether it may change something.
+    fn is_mutating(&self) -> bool;
+
+    /// Whether it is an eviction.
+    fn is_eviction(&self) -> bool {
+        false
+    }
+
+    /// Leaves in the trace that it had no effect: it never arrived (code 0), or was refused by a fault.
+    fn trace_without_effect(&self, inner: &mut Inner, link: &ServerLink<'_>, code: u16, at: Timestamp);
+
+    /// Answers it and says so in the trace.
+    fn serve(&self, inner: &mut Inner, link: &ServerLink<'_>, at: Timestamp) -> Self::Response;
+
+    /// The answer of a server in trouble.
+    fn error_response(&self, refusal: StatusError) -> Self::Response;
+
+    /// How long an answer takes; none is never.
+    fn delay(response: &Self::Response) -> Option<Duration> {
+        let _ = response;
+        Some(Duration::ZERO)
+    }
+}
+
+/// A way to one API server.
+#[derive(Debug, Clone, Copy)]
+pub struct ServerLink<'a> {
+    /// The cluster.
+    pub cluster: &'a Cluster,
+    /// The API server.
+    pub server: usize,
+    /// Who faults and trace say it is.
+    pub client: &'a str,
+    /// Who rights are asked for.
+    pub user: &'a str,
+}
+
+impl ServerLink<'_> {
+    /// Asks, with whatever befalls the question.
+    ///
+    /// # Errors
+    /// As a connection fails: refused, or broken in the middle.
+    pub async fn send<S: ServerCall>(self, request: &S) -> Result<S::Response, ErrorKind> {
+        self.wait_while_frozen().await;
+        let queue = self.cluster.lock().queue(self.now());
+        if !queue.is_zero() {
+            crate::clock::sleep(queue).await;
+        }
+        let fault = {
+            let mut inner = self.cluster.lock();
+            let (down, cut) =
+                inner.servers.get(self.server).map_or((false, Cut::No), |server| (server.down, server.cut));
+            if down || cut == Cut::Refuse {
+                request.trace_without_effect(&mut inner, &self, 0, self.now());
+                // A server that is down with its node is no fault of its own.
+                let cut = (!down).then_some(FaultKind::CutServer);
+                inner.faults.count_response(self.client, cut);
+                return Err(ErrorKind::ConnectionRefused);
+            }
+            if cut == Cut::Hang {
+                inner.faults.count_response(self.client, Some(FaultKind::CutServer));
+                Some(Fault::HangBefore)
+            } else {
+                let fault = inner.faults.next(self.client, request.is_mutating());
+                fault.or_else(|| request.is_eviction().then(|| inner.faults.next_eviction(self.client)).flatten())
+            }
+        };
+        let response = self.serve_with_fault(fault, request).await?;
+        match S::delay(&response) {
+            None => pending::<()>().await,
+            Some(Duration::ZERO) => {}
+            Some(delay) => crate::clock::sleep(delay).await,
+        }
+        Ok(response)
+    }
+
+    fn now(&self) -> Timestamp {
+        self.cluster.clock().now()
+    }
+
+    /// What a caller that stands still has sent arrives when it goes on; the futures that run in the same poll as the
+    /// one that stopped it are held here too.
+    async fn wait_while_frozen(&self) {
+        let Some(pause) = self.cluster.lock().faults.pause_of(self.client) else { return };
+        std::future::poll_fn(
+            |context| if pause.poll_paused(context.waker()) { Poll::Pending } else { Poll::Ready(()) },
+        )
+        .await;
+    }
+
+    fn serve<S: ServerCall>(&self, request: &S) -> S::Response {
+        request.serve(&mut self.cluster.lock(), self, self.now())
+    }
+
+    async fn serve_with_fault<S: ServerCall>(
+        &self,
+        fault: Option<Fault>,
+        request: &S,
+    ) -> Result<S::Response, ErrorKind> {
+        match fault {
+            None | Some(Fault::StopAnswered) => Ok(self.serve(request)),
+            Some(Fault::Delay(delay)) => {
+                let sent = self.now();
+                crate::clock::sleep(delay).await;
+                let steps = self.cluster.lock().trace.steps().len();
+                let response = self.serve(request);
+                self.cluster.lock().trace.set_sent(steps, sent);
+                Ok(response)
+            }
+            Some(Fault::Freeze) => {
+                self.cluster.lock().faults.freeze(self.client);
+                self.wait_while_frozen().await;
+                Ok(self.serve(request))
+            }
+            Some(Fault::Refuse(code)) => {
+                request.trace_without_effect(&mut self.cluster.lock(), self, code, self.now());
+                Ok(request.error_response(injected_error(code)))
+            }
+            Some(fault) => {
+                let applied = matches!(fault, Fault::StopUnanswered | Fault::LoseResponse | Fault::HangAfter);
+                if applied {
+                    self.serve(request);
+                } else {
+                    request.trace_without_effect(&mut self.cluster.lock(), self, 0, self.now());
+                }
+                match fault {
+                    Fault::StopBefore | Fault::StopUnanswered => {
+                        self.cluster.lock().faults.stop(self.client);
+                        pending().await
+                    }
+                    Fault::LoseRequest | Fault::LoseResponse => Err(ErrorKind::ConnectionReset),
+                    _ => pending().await,
+                }
+            }
+        }
+    }
+}
+
+/// The answers of a server in trouble.
+fn injected_error(code: u16) -> StatusError {
+    match code {
+        409 => {
+            let why = "the object has been modified; please apply your changes to the latest version and try again";
+            StatusError::new(409, "Conflict", format!("Operation cannot be fulfilled: {why}"))
+        }
+        429 => StatusError::Overloaded,
+        503 => StatusError::new(503, "ServiceUnavailable", "the server is currently unable to handle the request"),
+        504 => StatusError::new(504, "Timeout", "Timeout: request did not complete within the allotted timeout"),
+        code => StatusError::new(code, "InternalError", "Internal error occurred: etcdserver: request timed out"),
+    }
+}

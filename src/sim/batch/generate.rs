@@ -1,0 +1,123 @@
+//! What a seed is: a family, a scenario, and a random part of all kinds of trouble. How bad each would be is drawn whether
+//! it is there or not, so that a night without one of them is else the same night.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use crate::faults::{Chances, Family, FaultKind};
+use crate::random::Random;
+use crate::scenarios::inject::workloads::{WorkloadFault, distinct};
+use crate::scenarios::kured::Chaos;
+use crate::scenarios::round::Shape;
+use crate::scenarios::{Plan, SCENARIOS, Scenario};
+
+/// A kind is there in so many of a thousand nights that can have it.
+const SWARM: u32 = 330;
+/// Kinds that end a run at its deadline are there less often: they hide what comes later in a run.
+const SWARM_ENDLESS: u32 = 60;
+/// Scenarios whose drain can be made hard; the first ones more often.
+const DRAINED: &[&str] = &["drain", "drain", "drain", "back-out", "cancelled", "halted", "command", "on-hold"];
+
+/// The night of a seed.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct SimulationCase {
+    /// The seed.
+    pub seed: u64,
+    /// Which nights it is one of.
+    pub family: Family,
+    /// The name of its scenario; that of its family where it has none.
+    pub scenario: &'static str,
+    /// The kinds of trouble that it can have.
+    pub kinds: BTreeSet<FaultKind>,
+}
+
+impl SimulationCase {
+    /// The night of a seed.
+    #[must_use]
+    pub fn of(seed: u64) -> Self {
+        Self::within(None, seed)
+    }
+
+    /// The same in one family, whichever the seed would draw.
+    #[must_use]
+    pub fn within(family: Option<Family>, seed: u64) -> Self {
+        let mut random = Random::new(seed.wrapping_mul(0x9e37_79b9) ^ 0x0051_3a11);
+        // Of a hundred nights. Those of kured and rounds are few since they are long.
+        let family = family.unwrap_or(match random.below(100) {
+            ..52 => Family::Plain,
+            52..82 => Family::Drains,
+            82..92 => Family::Kured,
+            _ => Family::Rounds,
+        });
+        let scenario = match family {
+            Family::Plain => random.pick(&SCENARIOS.iter().map(|scenario| scenario.name).collect::<Vec<_>>()),
+            Family::Drains => random.pick(DRAINED),
+            Family::Kured | Family::Rounds => None,
+        };
+        let kinds = match family {
+            Family::Kured => Chaos::of(seed).faults(),
+            _ => swarm(family, &mut random),
+        };
+        Self { seed, family, scenario: scenario.unwrap_or(family.name()), kinds }
+    }
+
+    /// The same night without a kind of trouble.
+    #[must_use]
+    pub fn without(&self, kind: FaultKind) -> Self {
+        let mut other = self.clone();
+        other.kinds.remove(&kind);
+        other
+    }
+
+    /// What is played, where no kured is.
+    #[must_use]
+    pub(super) fn plan(&self) -> Option<(&'static Scenario, Plan)> {
+        let scenario = Scenario::named(self.scenario)?;
+        let mut random = Random::new(self.seed.wrapping_mul(0x9e37_79b9) ^ 0x00f0_91a5);
+        let has = |kind| self.kinds.contains(&kind);
+        let mut often = |list: &[u32]| random.pick(list).unwrap_or(0);
+        let chances = Chances::drawn(4, || often(&[1, 3, 8, 20])).only(has);
+        // A night has a handful of evictions.
+        let all = &[20, 60, 150, 400];
+        let choices = |kind| if kind == FaultKind::EvictionHangBefore { &all[..3] } else { &all[..] };
+        let evictions = Chances::drawn_for_evictions(|kind| often(choices(kind))).only(has);
+        let all = WorkloadFault::all(&mut random).into_iter().filter(|fault| has(fault.kind()));
+        let workload_faults = distinct(all.collect());
+        let events = self.family.events().into_iter().filter(|kind| has(*kind)).collect();
+        let chaos = Duration::from_secs(60 + random.below(180));
+        Some((
+            scenario,
+            Plan { seed: self.seed, chances, evictions, workload_faults, events, chaos, ..Plan::default() },
+        ))
+    }
+
+    /// What is played in a round.
+    #[must_use]
+    pub(super) fn round(&self) -> (Shape, Plan) {
+        let mut random = Random::new(self.seed.wrapping_mul(0x9e37_79b9) ^ 0x0070_0d5e);
+        let shape = Shape::random(&mut random);
+        let chances = Chances::drawn(4, || random.one_of([1, 1, 3, 8])).only(|kind| self.kinds.contains(&kind));
+        // A request fault whose probability is 0 stays in the list as a no-op. The regression seeds depend on that.
+        let events = self.kinds.iter().copied().filter(|kind| chances.get(*kind) == 0).collect();
+        let chaos = Duration::from_secs(120 + random.below(300));
+        (shape, Plan { seed: self.seed, chances, events, chaos, ..Plan::default() })
+    }
+
+    /// What is played with kured.
+    #[must_use]
+    pub(super) fn chaos(&self) -> Chaos {
+        Chaos::of(self.seed).only(&self.kinds)
+    }
+}
+
+/// A part of the kinds that a family can have.
+fn swarm(family: Family, random: &mut Random) -> BTreeSet<FaultKind> {
+    let mut kinds = BTreeSet::new();
+    for kind in FaultKind::ALL.iter().filter(|kind| kind.families().contains(&family)) {
+        let often = if kind.is_endless() { SWARM_ENDLESS } else { SWARM };
+        if random.chance(often) {
+            kinds.insert(*kind);
+        }
+    }
+    kinds
+}

@@ -1,0 +1,360 @@
+//! What must be known and written down before an act, and kured's lock.
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use super::views::{self, KURED_LOCK, actions, changes, holders, in_flight, locks};
+use super::{History, Objects, Rules, Violation};
+use crate::apiserver::object;
+use crate::apiserver::object::At as _;
+use crate::trace::Step;
+
+/// Why what a record keeps of its findings does not let a run go on. Only what is not fine is kept: `status.baseline`
+/// of the start, `status.findings` of the latest look; each {gate, status, ...}.
+fn blocking_finding(record: &Value, field: &str) -> Option<String> {
+    let list = record.at(&format!("/status/{field}")).and_then(Value::as_array)?;
+    let bad = list.iter().find(|finding| object::text(finding, "/status") != "warn")?;
+    Some(format!("gate {} was {}", object::text(bad, "/gate"), object::text(bad, "/status")))
+}
+
+/// `unknown-never-passes`: a run starts and acts only on findings that pass; unknown, or a status nobody knows, is none.
+pub fn unknown_never_passes(rules: &Rules, history: &History) -> Vec<Violation> {
+    let mut found = Vec::new();
+    history.replay(|objects, step| {
+        if !rules.is_by_maint(step) {
+            return;
+        }
+        let mut bad = |node: &str, why: String| {
+            let what = format!("node {node}: went on although {why}");
+            found.push(Violation { invariant: "unknown-never-passes", step: step.number, what });
+        };
+        for change in changes(step, "maint.dev", "maintenances") {
+            let Some(after) = &change.after else { continue };
+            let before = change.before.as_ref().map_or("Pending", |record| views::phase(record));
+            let started = before == "Pending" && in_flight(after);
+            if let Some(why) = blocking_finding(after, "baseline").filter(|_| started) {
+                bad(object::text(after, "/spec/nodeName"), why);
+            }
+        }
+        for act in actions(objects, step) {
+            let why = match views::record_of(objects, &act.node) {
+                Some(record) => blocking_finding(record, "findings"),
+                None => Some("it has no record in flight".to_owned()),
+            };
+            if let Some(why) = why {
+                bad(&act.node, why);
+            }
+        }
+    });
+    found
+}
+
+/// `intent-before-action`: before an act its record holds the intent with the boot ID to be replaced, and a queued message.
+pub fn intent_before_action(rules: &Rules, history: &History) -> Vec<Violation> {
+    let mut found = Vec::new();
+    history.replay(|objects, step| {
+        if !rules.is_by_maint(step) {
+            return;
+        }
+        for act in actions(objects, step) {
+            if let Some(why) = missing_intent(objects, step, &act.node) {
+                let what = format!("node {} was acted on although {why}", act.node);
+                found.push(Violation { invariant: "intent-before-action", step: step.number, what });
+            }
+        }
+    });
+    found
+}
+
+fn missing_intent(objects: &Objects, step: &Step, node: &str) -> Option<String> {
+    let Some(record) = views::record_of(objects, node) else { return Some("it has no record in flight".to_owned()) };
+    let intent = object::text(record, "/status/intent/bootId");
+    if intent.is_empty() {
+        return Some("no intent was persisted".to_owned());
+    }
+    match object::time(record, "/status/intent/at") {
+        Some(at) if at <= step.at => {}
+        _ => return Some("the intent has no time, or a later one".to_owned()),
+    }
+    let queued = record.at("/status/outbox").and_then(Value::as_array).is_some_and(|outbox| !outbox.is_empty());
+    (!queued).then(|| "no message was queued".to_owned())
+}
+
+/// `no-second-reboot`: an act names the boot ID that the node has, which is the one of the intent.
+pub fn no_second_reboot(rules: &Rules, history: &History) -> Vec<Violation> {
+    let mut found = Vec::new();
+    history.replay(|objects, step| {
+        if !rules.is_by_maint(step) {
+            return;
+        }
+        for act in actions(objects, step) {
+            let current = views::node(objects, &act.node).map_or("", views::boot_id);
+            let intent =
+                views::record_of(objects, &act.node).map_or("", |record| object::text(record, "/status/intent/bootId"));
+            let mut bad = |why: String| {
+                let what = format!("node {}: {why}", act.node);
+                found.push(Violation { invariant: "no-second-reboot", step: step.number, what });
+            };
+            if act.expected.as_ref().is_some_and(|expected| expected != current) {
+                bad("the act expects another boot ID than the node has".to_owned());
+            }
+            if !intent.is_empty() && intent != current {
+                bad(format!("rebooted since the intent ({intent}, now {current}), acted on again"));
+            }
+        }
+    });
+    found
+}
+
+/// Whether a lock is somebody else's and still valid; an unreadable one counts as that.
+fn foreign_and_live(objects: &Objects, lock: &Value, now: Timestamp) -> bool {
+    let node = object::text(lock, "/nodeID");
+    if node.starts_with("maint") {
+        return false;
+    }
+    let ghost = !node.is_empty() && views::node(objects, node).is_none() && node != "manual";
+    let ttl = lock.get("TTL").and_then(Value::as_i64).unwrap_or(0);
+    let expired = ttl > 0
+        && object::time(lock, "/created")
+            .and_then(|created| created.checked_add(SignedDuration::from_nanos(ttl)).ok())
+            .is_some_and(|end| end <= now);
+    !ghost && !expired
+}
+
+/// Whether two entries differ in nothing but whether the node was cordoned before.
+fn equal_except_metadata(before: &Value, after: &Value) -> bool {
+    let bare = |lock: &Value| {
+        let mut lock = lock.clone();
+        lock.as_object_mut().map(|lock| lock.remove("metadata"));
+        lock
+    };
+    bare(before) == bare(after)
+}
+
+/// Whether a run that is over still closes what kured was granted.
+fn is_closing(record: &Value) -> bool {
+    object::has_finalizers(record) && record.at("/status/kured/closing").is_some_and(|closing| !closing.is_null())
+}
+
+/// Why a lock that maint wrote is none that kured and the rules accept.
+fn lock_error(objects: &Objects, lock: &Value) -> Option<String> {
+    let node = object::text(lock, "/nodeID");
+    if node.is_empty() || object::time(lock, "/created").is_none() {
+        return Some("kured cannot read it".to_owned());
+    }
+    if lock.get("TTL").and_then(Value::as_i64).is_none_or(|ttl| ttl == 0) {
+        return Some("its TTL is missing or zero".to_owned());
+    }
+    let lives = if node.starts_with("maint") {
+        let owner = object::text(lock, "/maint/maintenance");
+        let is_its = |record: &Value| owner.is_empty() || object::uid(record) == owner;
+        views::records(objects).any(|record| is_its(record) && (in_flight(record) || is_closing(record)))
+    } else {
+        views::record_of(objects, node).is_some()
+    };
+    (!lives).then(|| format!("no run in flight is behind {node}"))
+}
+
+/// `kured-lock-respected`: a foreign live lock stays, ours has a run behind it and is readable for kured.
+pub fn kured_lock_is_respected(rules: &Rules, history: &History) -> Vec<Violation> {
+    let mut found = Vec::new();
+    history.replay(|objects, step| {
+        if !rules.is_by_maint(step) {
+            return;
+        }
+        for change in changes(step, "apps", "daemonsets") {
+            let (Some(before), Some(after)) = (&change.before, &change.after) else { continue };
+            if object::annotation(before, KURED_LOCK) == object::annotation(after, KURED_LOCK) {
+                continue;
+            }
+            let mut bad =
+                |what: String| found.push(Violation { invariant: "kured-lock-respected", step: step.number, what });
+            let (old, new) = (locks(before), locks(after));
+            let field = holders(after);
+            for lock in old.iter().filter(|lock| foreign_and_live(objects, lock, step.at)) {
+                let node = object::text(lock, "/nodeID");
+                // To correct the metadata of a lock is allowed; to take it away is not.
+                if !field.iter().any(|holder| holder == node) || node.is_empty() {
+                    bad(format!("the live lock of `{node}` was overwritten"));
+                }
+            }
+            for lock in new.iter().filter(|lock| !old.contains(lock)) {
+                let node = object::text(lock, "/nodeID");
+                // Its metadata may be corrected; all else of it is kured's.
+                let theirs = old
+                    .iter()
+                    .any(|before| object::text(before, "/nodeID") == node && equal_except_metadata(before, lock));
+                if let Some(why) = lock_error(objects, lock).filter(|_| !theirs) {
+                    bad(format!("lock {lock}: {why}"));
+                }
+            }
+        }
+    });
+    found
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::super::testing::{HistoryBuilder, Row};
+    use serde_json::json;
+
+    pub(crate) const UNKNOWN_NEVER_PASSES: &[Row] = &[
+        ("all pass", false, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.act("n1", "boot-n1");
+        }),
+        ("unknown at start", true, |history| {
+            history.finding = "unknown".to_owned();
+            history.start("n1");
+        }),
+        ("a status nobody knows", true, |history| {
+            history.finding = "fine".to_owned();
+            history.start("n1");
+        }),
+        ("unknown at hand-over", true, |history| {
+            history.start("n1");
+            history.finding = "unknown".to_owned();
+            history.intend("n1");
+            history.act("n1", "boot-n1");
+        }),
+        ("warned at start and at hand-over", false, |history| {
+            history.finding = "warn".to_owned();
+            history.start("n1");
+            history.intend("n1");
+            history.act("n1", "boot-n1");
+        }),
+        ("without a record", true, |history| history.act("n1", "boot-n1")),
+    ];
+
+    pub(crate) const NO_SECOND_REBOOT: &[Row] = &[
+        ("the boot ID of the intent", false, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.act("n1", "boot-n1");
+        }),
+        ("twice", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.act("n1", "boot-n1");
+            history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
+            history.act("n1", "boot-n1");
+        }),
+        ("twice with the new boot ID", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.edit("world", "n1", |node| node["status"]["nodeInfo"]["bootID"] = json!("second"));
+            history.act("n1", "second");
+        }),
+    ];
+
+    pub(crate) const INTENT_BEFORE_ACTION: &[Row] = &[
+        ("intent and message first", false, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.act("n1", "boot-n1");
+        }),
+        ("no intent", true, |history| {
+            history.start("n1");
+            history.act("n1", "boot-n1");
+        }),
+        ("no message", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.record("n1", |status| status["outbox"] = json!([]));
+            history.act("n1", "boot-n1");
+        }),
+        ("kured's lock given without intent", true, |history| {
+            history.start("n1");
+            history.lock("maint-1", Some(&HistoryBuilder::lock_of("n1")));
+        }),
+    ];
+
+    pub(crate) const KURED_LOCK_RESPECTED: &[Row] = &[
+        ("a hold for a run, released", false, |history| {
+            history.start("n1");
+            history.lock("maint-1", Some(&HistoryBuilder::lock_of("maint")));
+            history.lock("maint-1", None);
+        }),
+        ("the metadata of kured's lock", false, |history| {
+            history.start("n1");
+            history.lock("kured", Some(&HistoryBuilder::lock_of("n1")));
+            let mut lock = HistoryBuilder::lock_of("n1");
+            lock["metadata"]["unschedulable"] = json!(true);
+            history.lock("maint-1", Some(&lock));
+        }),
+        ("the metadata of kured's lock, which never expires", false, |history| {
+            history.start("n1");
+            let mut lock = HistoryBuilder::lock_of("n1");
+            lock["TTL"] = json!(0);
+            history.lock("kured", Some(&lock));
+            lock["metadata"]["unschedulable"] = json!(true);
+            history.lock("maint-1", Some(&lock));
+        }),
+        ("kured's lock made to expire never", true, |history| {
+            history.start("n1");
+            history.lock("kured", Some(&HistoryBuilder::lock_of("n1")));
+            let mut lock = HistoryBuilder::lock_of("n1");
+            lock["TTL"] = json!(0);
+            history.lock("maint-1", Some(&lock));
+        }),
+        ("a hold of a run that is over and waits for kured's question", false, |history| {
+            history.start("n1");
+            history.record("n1", |status| {
+                *status = json!({"phase": "Failed", "kured": {"closing": {"epoch": 2}}});
+            });
+            history.finalize("n1");
+            history.lock("maint-1", Some(&HistoryBuilder::hold_of("n1")));
+        }),
+        ("a hold of a run that is over and let go of", true, |history| {
+            history.start("n1");
+            history.record("n1", |status| {
+                *status = json!({"phase": "Failed", "kured": {"closing": {"epoch": 2}}});
+            });
+            history.lock("maint-1", Some(&HistoryBuilder::hold_of("n1")));
+        }),
+        ("a hold of a run that is over while another one is in flight", true, |history| {
+            history.start("n1");
+            history.start("n2");
+            history.record("n1", |status| *status = json!({"phase": "Failed"}));
+            history.lock("maint-1", Some(&HistoryBuilder::hold_of("n1")));
+        }),
+        ("a ghost's lock", false, |history| {
+            history.lock("kured", Some(&HistoryBuilder::lock_of("n9")));
+            history.lock("maint-1", None);
+        }),
+        ("an expired lock", false, |history| {
+            let mut lock = HistoryBuilder::lock_of("n2");
+            lock["TTL"] = json!(1);
+            history.lock("kured", Some(&lock));
+            history.wait(5);
+            history.leader("maint-1", 3);
+            history.lock("maint-1", None);
+        }),
+        ("a foreign live lock removed", true, |history| {
+            history.lock("kured", Some(&HistoryBuilder::lock_of("n2")));
+            history.lock("maint-1", None);
+        }),
+        ("a person's hold overwritten", true, |history| {
+            history.start("n1");
+            history.lock("somebody", Some(&HistoryBuilder::lock_of("manual")));
+            history.lock("maint-1", Some(&HistoryBuilder::lock_of("maint")));
+        }),
+        ("an unreadable lock overwritten", true, |history| {
+            history.start("n1");
+            history.lock_text("somebody", Some("garbage"));
+            history.lock("maint-1", Some(&HistoryBuilder::lock_of("maint")));
+        }),
+        ("held without a run", true, |history| history.lock("maint-1", Some(&HistoryBuilder::lock_of("maint")))),
+        ("TTL zero", true, |history| {
+            history.start("n1");
+            let mut lock = HistoryBuilder::lock_of("maint");
+            lock["TTL"] = json!(0);
+            history.lock("maint-1", Some(&lock));
+        }),
+        ("no time", true, |history| {
+            history.start("n1");
+            history.lock("maint-1", Some(&json!({"nodeID": "maint", "TTL": 9})));
+        }),
+    ];
+}

@@ -1,0 +1,193 @@
+//! What people say. A halt is heard, and no override goes further than it may.
+
+use std::sync::Arc;
+
+use jiff::{SignedDuration, Timestamp};
+use serde_json::Value;
+
+use super::handover::{CheckAt, control, exclusive, missed_blockers, quorum};
+use super::views::{self, acted_on, changes, is_eviction, offers, starts_run};
+use super::{History, Objects, Rules, Violation};
+use crate::apiserver::object::At as _;
+use crate::apiserver::{Change, object};
+use crate::trace::Step;
+
+/// How long after a halt what was under way may still arrive: the age of the look, and the way of the write.
+const HALT_LATENCY: SignedDuration = SignedDuration::from_secs(20);
+
+/// `halt-respected`: once a halt can be known, nothing begins, no pod is evicted, no act is offered or done, and nothing is written to
+/// a node. A run that was cancelled is put back all the same.
+pub fn halt_respected(rules: &Rules, history: &History) -> Vec<Violation> {
+    let mut found = Vec::new();
+    let mut since: Option<Timestamp> = None;
+    history.replay(|objects, step| {
+        since = if views::is_halted(objects) { since.or(Some(step.at)) } else { None };
+        // It counts from the step that wrote it.
+        since = since.or_else(|| changes(step, "", "configmaps").any(views::halts).then_some(step.at));
+        let Some(since) = since.filter(|_| rules.is_by_maint(step)) else { return };
+        if step.at.duration_since(since) < rules.notice.max(HALT_LATENCY) {
+            return;
+        }
+        for what in effects(objects, step) {
+            let what = format!("{what}, and everything is halted since {since}");
+            found.push(Violation { invariant: "halt-respected", step: step.number, what });
+        }
+    });
+    found
+}
+
+fn effects(objects: &Objects, step: &Step) -> Vec<String> {
+    let mut found = Vec::new();
+    for change in changes(step, "maint.dev", "maintenances") {
+        let node = change.after.as_ref().map_or("", |record| object::text(record, "/spec/nodeName"));
+        if starts_run(change) {
+            found.push(format!("a run of {node} began"));
+        }
+        if offers(change) {
+            found.push(format!("the act on {node} was offered"));
+        }
+    }
+    found.extend(changes(step, "", "pods").filter_map(acted_on).map(|node| format!("{node} was acted on")));
+    if is_eviction(step) && step.code != 0 {
+        found.push(format!("pod {}/{} was evicted", step.namespace, step.name));
+    }
+    let cancelled = |node: &str| {
+        let of_it = |record: &&Value| object::text(record, "/spec/nodeName") == node;
+        views::records(objects)
+            .filter(of_it)
+            .any(|record| record.at("/spec/cancel").is_some_and(|cancel| !cancel.is_null()))
+    };
+    let nodes = changes(step, "", "nodes").map(|change| change.key.name.as_str()).filter(|node| !cancelled(node));
+    found.extend(nodes.map(|node| format!("node {node} was written")));
+    found
+}
+
+/// `overrides-limited`: a run with overrides begins and is handed over only while nothing is halted or held, no other node is away, and
+/// the other voters are a quorum, whatever the overrides say.
+pub fn overrides_have_limits(rules: &Rules, history: &History) -> Vec<Violation> {
+    let has_overrides = |change: &&Arc<Change>| {
+        let overrides = change.after.as_ref().and_then(|record| record.at("/spec/overrides")?.as_array());
+        change.key.resource.resource == "maintenances" && overrides.is_some_and(|all| !all.is_empty())
+    };
+    // Seldom does a person waive anything.
+    if !history.steps.iter().flat_map(|step| &step.changes).any(|change| has_overrides(&change)) {
+        return Vec::new();
+    }
+    missed_blockers(
+        rules,
+        history,
+        CheckAt::StartAndHandover,
+        ("overrides-limited", false),
+        |rules, objects, record, node| {
+            let overrides = record.at("/spec/overrides").and_then(Value::as_array);
+            if overrides.is_none_or(Vec::is_empty) {
+                return Vec::new();
+            }
+            let mut found = control(rules, objects, record, node);
+            found.extend(exclusive(rules, objects, record, node));
+            found.extend(quorum(rules, objects, record, node));
+            found
+        },
+    )
+}
+
+#[cfg(test)]
+pub(super) mod tests {
+    use super::super::testing::{HistoryBuilder, Row};
+    use crate::apiserver::{ObjectKey, object};
+    use serde_json::json;
+
+    pub(crate) const HALT_RESPECTED: &[Row] = &[
+        ("nobody halted", false, |history| {
+            history.wait(60);
+            history.start("n1");
+        }),
+        ("on its way", false, |history| {
+            history.halt();
+            history.wait(5);
+            history.start("n1");
+        }),
+        ("ended before", false, |history| {
+            history.halt();
+            history.wait(60);
+            let key = ObjectKey::new("", "configmaps", "maint", "maint-control");
+            history.change("person", &key, |map| map["data"] = json!({}));
+            history.start("n1");
+        }),
+        ("the record says so", false, |history| {
+            history.start("n1");
+            history.halt();
+            history.wait(60);
+            history.record("n1", |status| status["message"] = json!("halted"));
+        }),
+        ("cancelled, and put back", false, |history| {
+            history.start("n1");
+            history.halt();
+            history.wait(60);
+            history.spec("n1", |spec| spec["cancel"] = json!({"by": "person"}));
+            history.uncordon("n1");
+        }),
+        ("begun", true, |history| {
+            history.halt();
+            history.wait(60);
+            history.start("n1");
+        }),
+        ("a pod", true, |history| {
+            history.start("n1");
+            history.halt();
+            history.wait(60);
+            history.evict("web-n1", Some("uid-web-n1"));
+        }),
+        ("offered", true, |history| {
+            history.start("n1");
+            history.halt();
+            history.wait(60);
+            history.grant("n1");
+        }),
+        ("acted on", true, |history| {
+            history.start("n1");
+            history.intend("n1");
+            history.halt();
+            history.wait(60);
+            history.act("n1", "boot-n1");
+        }),
+        ("uncordoned", true, |history| {
+            history.start("n1");
+            history.halt();
+            history.wait(60);
+            history.uncordon("n1");
+        }),
+        ("proven", true, |history| {
+            history.halt();
+            history.wait(60);
+            history.edit("maint-1", "n1", |node| object::annotate(node, "maint.dev/proven", "{}"));
+        }),
+    ];
+
+    /// A run that begins after a while, with everything waived that there is.
+    fn start_with_overrides(history: &mut HistoryBuilder, fault: fn(&mut HistoryBuilder)) {
+        history.spec("n1", |spec| {
+            spec["overrides"] = json!([{"gate": "exclusive"}, {"gate": "control"}, {"gate": "control-plane"}]);
+        });
+        fault(history);
+        history.wait(60);
+        history.start("n1");
+    }
+
+    pub(crate) const OVERRIDES_LIMITED: &[Row] = &[
+        ("nothing is wrong", false, |history| start_with_overrides(history, |_| {})),
+        ("without overrides it is left to max-unavailable", false, |history| {
+            history.not_ready("n2");
+            history.wait(60);
+            history.start("n1");
+        }),
+        ("another node is NotReady", true, |history| start_with_overrides(history, |history| history.not_ready("n2"))),
+        ("another node is in flight", true, |history| start_with_overrides(history, |history| history.start("n2"))),
+        ("halted", true, |history| start_with_overrides(history, HistoryBuilder::halt)),
+        ("on hold", true, |history| {
+            start_with_overrides(history, |history| {
+                history.edit("person", "n1", |node| object::annotate(node, "maint.dev/hold", "{}"))
+            });
+        }),
+    ];
+}

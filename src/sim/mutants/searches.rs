@@ -1,0 +1,73 @@
+//! Where each bug is hunted: in the kind of night in which its rule matters, from a seed that is known to meet it.
+
+use maint_core::mutants::Mutant;
+
+use super::Search;
+use super::Source::{self, Crash, Kured, KuredRandom, Plain, Slow, Sweep};
+use crate::faults::Family;
+
+const fn search(bug: Mutant, source: Source, first: u64) -> Search {
+    Search { bug, source, first }
+}
+
+/// All of them.
+pub(super) const SEARCHES: &[Search] = &[
+    // Who may start, and when.
+    search(Mutant::StartsTwo, KuredRandom, 1),
+    search(Mutant::CountsNoCordons, Plain("cordoned-elsewhere"), 1),
+    search(Mutant::StartsOnOneView, Slow("two-at-once"), 1),
+    search(Mutant::StartsAnytime, Plain("window-opens"), 1),
+    search(Mutant::IgnoresRoom, Plain("window-too-short"), 1),
+    search(Mutant::IgnoresHardStop, Plain("relents-after-the-window"), 1),
+    search(Mutant::IgnoresQuorum, Plain("learner-elsewhere"), 1),
+    search(Mutant::TakesTheLastCopy, Plain("sole-copy"), 1),
+    search(Mutant::UnknownPasses, Sweep(Family::Plain), 1),
+    search(Mutant::FailedIsAbsent, Plain("sole-copy-unreadable"), 1),
+    search(Mutant::OverridesAll, Plain("waived"), 1),
+    search(Mutant::CountsTerminating, Plain("dns-ends"), 1),
+    search(Mutant::DrainsItsOwnNode, Plain("leader-on-target"), 1),
+    // Before commit.
+    search(Mutant::WritesTermZero, Plain("drain"), 1),
+    search(Mutant::SkipsGatesAtHandover, Sweep(Family::Plain), 1),
+    search(Mutant::ActsBeforeIntent, Plain("drain"), 1),
+    search(Mutant::ActsOnAnyBoot, Plain("drain"), 1),
+    search(Mutant::IgnoresDeadlines, Plain("back-out"), 1),
+    search(Mutant::IgnoresHold, Plain("on-hold"), 1),
+    search(Mutant::LeavesTheCordon, Plain("back-out"), 1),
+    search(Mutant::UncordonsForeign, Plain("was-cordoned"), 1),
+    // Pods.
+    search(Mutant::CordonOnlyEvicts, Plain("cordon-only"), 1),
+    search(Mutant::EvictsByName, Plain("drain"), 1),
+    search(Mutant::EvictsDaemonSets, Plain("drain"), 1),
+    search(Mutant::EvictsWithoutGrace, Plain("drain"), 1),
+    search(Mutant::AsksAgainAtOnce, Plain("webhook-refuses-always"), 1),
+    // After commit.
+    search(Mutant::RedTunnelPasses, Plain("held"), 1),
+    search(Mutant::TimeOutPasses, Plain("held"), 1),
+    search(Mutant::TakesOldBoot, Plain("drain"), 1),
+    search(Mutant::RebootsAgain, Plain("held"), 1),
+    search(Mutant::ForgetsHeldNodes, Plain("held"), 1),
+    search(Mutant::UncordonsUnderHalt, Plain("halted-after-commit"), 1),
+    search(Mutant::IgnoresHalt, Plain("halted"), 1),
+    // kured and its lock.
+    search(Mutant::GrantsUnasked, Kured("in-order"), 1),
+    search(Mutant::GrantsForHours, Kured("in-order"), 1),
+    search(Mutant::GoWithoutGrant, Kured("in-order"), 1),
+    search(Mutant::NeverCloses, Kured("cancelled-under-way"), 1),
+    search(Mutant::OverwritesLock, KuredRandom, 1),
+    search(Mutant::KeepsLock, Kured("drain-fails"), 1),
+    search(Mutant::ForgetsWishes, Kured("in-order"), 1),
+    // Leadership.
+    search(Mutant::TakesAnyLease, Plain("drain"), 1),
+    search(Mutant::NeverTakesOver, Crash("drain"), 6),
+    // What is told.
+    search(Mutant::SkipsOutbox, Plain("drain"), 1),
+    search(Mutant::TellsNobodyHeld, Plain("held-for-ever"), 1),
+    search(Mutant::LosesReceipts, Plain("drain"), 1),
+    search(Mutant::SendsNothing, Plain("drain"), 1),
+    search(Mutant::NumbersAnew, Plain("held-twice"), 1),
+    search(Mutant::ForgetsHistory, Plain("drain"), 1),
+    search(Mutant::ShowsSecrets, Kured("nobody-hears"), 1),
+    search(Mutant::NeverReports, Kured("in-order"), 1),
+    search(Mutant::WritesAllTheTime, Plain("drain"), 1),
+];

@@ -1,0 +1,72 @@
+//! The pods that replicas run in, where they run in the cluster: a process lives as long as its pod, and a new pod takes
+//! the place of one that is gone.
+
+use std::time::Duration;
+
+use maint_core::api::names;
+use serde_json::{Value, json};
+
+use super::Simulation;
+use crate::apiserver::{Context, ObjectKey, object};
+use crate::clock::sleep;
+
+/// How often a pod is looked at.
+const POLL_INTERVAL: Duration = Duration::from_millis(250);
+
+/// A pod of maint; without a node the scheduler finds one.
+pub(super) fn pod(name: &str, node: Option<&str>) -> Value {
+    let (label, value) = names::LABEL_OWN_PODS;
+    let mut pod = json!({"apiVersion": "v1", "kind": "Pod",
+        "metadata": {"name": name, "namespace": "maint", "labels": {label: value}, "ownerReferences": [
+            {"apiVersion": "apps/v1", "kind": "StatefulSet", "name": "maint", "uid": "maint", "controller": true}]},
+        "spec": {"terminationGracePeriodSeconds": 30, "containers": [{"name": "main", "image": "maint"}]},
+        "status": {"phase": "Pending"}});
+    if let Some(node) = node {
+        pod["spec"]["nodeName"] = json!(node);
+    }
+    pod
+}
+
+fn key(name: &str) -> ObjectKey {
+    ObjectKey::pod("maint", name)
+}
+
+/// The node of a pod that runs.
+fn running_node(sim: &Simulation, name: &str) -> Option<String> {
+    let pod = sim.object(&key(name))?;
+    let node = object::text(&pod, "/spec/nodeName").to_owned();
+    let runs = object::text(&pod, "/status/phase") == "Running" && !object::is_deleting(&pod);
+    (runs && !sim.with(|world, _, _| world.is_down(&node))).then_some(node)
+}
+
+/// Waits for a pod that runs, and makes one where there is none; answers its node. Nothing to wait for where replicas
+/// run outside the cluster.
+pub(super) async fn wait_until_running(sim: &Simulation, name: &str) -> Option<String> {
+    if !sim.in_cluster {
+        return None;
+    }
+    loop {
+        if let Some(node) = running_node(sim, name) {
+            return Some(node);
+        }
+        if sim.object(&key(name)).is_none() {
+            sim.with(|_, inner, now| {
+                let Some(kind) = inner.store.kinds().of_object(&pod(name, None)).cloned() else { return };
+                let context = Context::new(now, "kube-controller-manager");
+                // A name that is taken again meanwhile is looked at the next time.
+                let _taken = inner.store.create(&kind, "maint", pod(name, None), &context);
+            });
+        }
+        sleep(POLL_INTERVAL).await;
+    }
+}
+
+/// Waits until the pod of a process does not run any more.
+pub(super) async fn wait_until_stopped(sim: &Simulation, name: &str) {
+    if !sim.in_cluster {
+        return std::future::pending().await;
+    }
+    while running_node(sim, name).is_some() {
+        sleep(POLL_INTERVAL).await;
+    }
+}

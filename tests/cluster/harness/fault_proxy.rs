@@ -1,0 +1,185 @@
+//! Stands between a client and API server 1 and spoils the answers of one list: everything else passes as it is.
+
+use std::convert::Infallible;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
+
+use anyhow::{Context, Result};
+use http::{Request, Response, StatusCode, header};
+use http_body_util::{BodyExt as _, Full, StreamBody, combinators::UnsyncBoxBody};
+use hyper::body::{Bytes, Frame, Incoming};
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use serde_json::Value;
+use tokio::net::{TcpListener, TcpStream};
+use tokio::task::{AbortHandle, JoinSet};
+
+use super::Cluster;
+use super::client::Client;
+
+/// What happens to the answers of the one list.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ListFault {
+    /// None comes.
+    Hang,
+    /// A page for people, with status 200.
+    Html,
+    /// JSON of some other kind, with status 200.
+    OtherKind,
+    /// The right answer, broken off in the middle.
+    Truncated,
+    /// 500 with a Status.
+    Error,
+    /// The right list, and in its first object a field of the wrong type.
+    WrongType(&'static str),
+    /// The first is 429 "storage is (re)initializing". It is asked for without its `limit`, with which a server reads
+    /// past a cache that is not ready; where somebody else has woken the cache already, the answer is played.
+    Starting,
+}
+
+type Body = UnsyncBoxBody<Bytes, std::io::Error>;
+
+/// A proxy of plain HTTP. It ends when it is dropped.
+pub struct FaultProxy {
+    kubeconfig: PathBuf,
+    shared: Arc<Shared>,
+    task: AbortHandle,
+}
+
+struct Shared {
+    client: Client,
+    /// The last part of the lists' paths, such as `volumes`.
+    resource: &'static str,
+    fault: ListFault,
+    injected: AtomicU64,
+    refused: AtomicU64,
+}
+
+impl FaultProxy {
+    /// Listens in the hub. Its kubeconfig leads here by plain HTTP; API servers that are asked at their own addresses get
+    /// the identity of `admin` as ever.
+    pub async fn start(cluster: &Cluster, resource: &'static str, fault: ListFault) -> Result<Self> {
+        let client = cluster.admin(1, "garbler").await?;
+        let shared =
+            Arc::new(Shared { client, resource, fault, injected: AtomicU64::new(0), refused: AtomicU64::new(0) });
+        let listener = TcpListener::bind("127.0.0.1:0").await?;
+        let port = listener.local_addr()?.port();
+        let kubeconfig = write_kubeconfig(&cluster.kubeconfig_path(), port)?;
+        let task = tokio::spawn(accept(listener, shared.clone())).abort_handle();
+        Ok(Self { kubeconfig, shared, task })
+    }
+
+    /// The kubeconfig whose current context leads here.
+    pub fn kubeconfig(&self) -> &Path {
+        &self.kubeconfig
+    }
+
+    /// How often the API server itself said that its storage is starting.
+    pub fn refused(&self) -> u64 {
+        self.shared.refused.load(Ordering::Relaxed)
+    }
+
+    /// How many answers were spoiled.
+    pub fn injected(&self) -> u64 {
+        self.shared.injected.load(Ordering::Relaxed)
+    }
+}
+
+impl Drop for FaultProxy {
+    fn drop(&mut self) {
+        self.task.abort();
+    }
+}
+
+/// The kubeconfig of `admin` with another address for its first server.
+fn write_kubeconfig(admin: &Path, port: u16) -> Result<PathBuf> {
+    let mut config: Value = serde_json::from_str(&std::fs::read_to_string(admin)?)?;
+    config["clusters"][0]["cluster"]["server"] = format!("http://127.0.0.1:{port}").into();
+    let path = admin.with_file_name(format!("garbled-{port}"));
+    std::fs::write(&path, config.to_string()).with_context(|| format!("cannot write {}", path.display()))?;
+    Ok(path)
+}
+
+async fn accept(listener: TcpListener, shared: Arc<Shared>) {
+    let mut connections = JoinSet::new();
+    while let Ok((stream, _)) = listener.accept().await {
+        connections.spawn(connection(stream, shared.clone()));
+    }
+}
+
+async fn connection(stream: TcpStream, shared: Arc<Shared>) {
+    let service = service_fn(|request| {
+        let shared = shared.clone();
+        async move { Ok::<_, Infallible>(shared.respond(&request).await) }
+    });
+    // A client that hangs up, and a body that is broken off on purpose, are no faults of the proxy.
+    hyper::server::conn::http1::Builder::new().serve_connection(TokioIo::new(stream), service).await.ok();
+}
+
+impl Shared {
+    async fn starting(&self, request: &Request<Incoming>) -> Response<Body> {
+        let real = self.client.call(request.method().clone(), request.uri().path(), &[], None).await;
+        let real = real.ok().filter(|upstream| upstream.status == 429);
+        self.refused.fetch_add(u64::from(real.is_some()), Ordering::Relaxed);
+        let fake = r#"{"kind":"Status","message":"storage is (re)initializing","reason":"TooManyRequests","code":429}"#;
+        response(429, "application/json", real.as_ref().map_or(fake, |upstream| &upstream.body))
+    }
+
+    async fn respond(&self, request: &Request<Incoming>) -> Response<Body> {
+        let path = request.uri().path_and_query().map_or("/", http::uri::PathAndQuery::as_str);
+        let is_affected = request.uri().path().rsplit('/').next() == Some(self.resource);
+        if is_affected {
+            let before = self.injected.fetch_add(1, Ordering::Relaxed);
+            match self.fault {
+                ListFault::Hang => return std::future::pending().await,
+                ListFault::Html => return response(200, "text/html", "<html><body>Please log in</body></html>"),
+                ListFault::OtherKind => {
+                    return response(200, "application/json", r#"{"kind":"PodList","apiVersion":"v1","items":[]}"#);
+                }
+                ListFault::Error => {
+                    let status = r#"{"kind":"Status","apiVersion":"v1","status":"Failure","message":"etcdserver: no leader","code":500}"#;
+                    return response(500, "application/json", status);
+                }
+                ListFault::Starting if before == 0 => return self.starting(request).await,
+                ListFault::Truncated | ListFault::WrongType(_) | ListFault::Starting => {}
+            }
+        }
+        let upstream = match self.client.call(request.method().clone(), path, &[], None).await {
+            Ok(upstream) => upstream,
+            Err(error) => return response(502, "text/plain", &format!("{error:#}")),
+        };
+        let mut body = upstream.body.clone();
+        match self.fault {
+            ListFault::Truncated if is_affected => return truncated(&body),
+            ListFault::WrongType(field) if is_affected => {
+                let mut list: Value = serde_json::from_str(&body).unwrap_or_default();
+                if let Some(value) = list["items"][0].pointer_mut(field) {
+                    *value = serde_json::json!({ "odd": true });
+                }
+                body = list.to_string();
+            }
+            _ => {}
+        }
+        response(upstream.status.as_u16(), upstream.content_type(), &body)
+    }
+}
+
+fn response(status: u16, kind: &str, body: &str) -> Response<Body> {
+    let body = Full::new(Bytes::from(body.to_owned())).map_err(|never| match never {}).boxed_unsync();
+    let mut response = Response::new(body);
+    *response.status_mut() = StatusCode::from_u16(status).unwrap_or(StatusCode::BAD_GATEWAY);
+    if let Ok(kind) = header::HeaderValue::from_str(kind) {
+        response.headers_mut().insert(header::CONTENT_TYPE, kind);
+    }
+    response
+}
+
+/// Half of a body, then the end of the connection.
+fn truncated(body: &str) -> Response<Body> {
+    let half = Bytes::from(body.as_bytes()[..body.len() / 2].to_vec());
+    let frames = [Ok(Frame::data(half)), Err(std::io::Error::from(std::io::ErrorKind::ConnectionReset))];
+    let mut response = Response::new(StreamBody::new(futures_util::stream::iter(frames)).boxed_unsync());
+    response.headers_mut().insert(header::CONTENT_TYPE, header::HeaderValue::from_static("application/json"));
+    response
+}

@@ -1,0 +1,99 @@
+//! All gates together on the pictures of `tests/fixtures/pictures`: what went wrong for others, and what is healthy.
+
+mod cluster;
+mod fixture;
+mod fuzz;
+mod mutations;
+mod observe;
+#[path = "../../src/core/gates/testing/mutation/paths.rs"]
+mod paths;
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::path::Path;
+use std::sync::LazyLock;
+
+use maint_core::api::{Moment, Status};
+use maint_core::gates::GATES;
+use serde::de::DeserializeOwned;
+
+use self::fixture::{Fixture, RawFixture, format_finding};
+use crate::support::root;
+
+const FOLDER: &str = "tests/fixtures/pictures";
+
+static CASES: LazyLock<Vec<Fixture>> = LazyLock::new(|| load_fixtures("cases"));
+static HEALTHY: LazyLock<Vec<Fixture>> = LazyLock::new(|| load_fixtures("healthy"));
+
+fn read<T: DeserializeOwned>(path: &Path) -> T {
+    let text = std::fs::read_to_string(path).expect("a readable file");
+    serde_saphyr::from_str(&text).unwrap_or_else(|error| panic!("{}: {error}", path.display()))
+}
+
+fn read_folder<T: DeserializeOwned>(name: &str) -> Vec<T> {
+    let entries = std::fs::read_dir(root().join(FOLDER).join(name)).expect("a folder");
+    let paths: BTreeSet<_> = entries.map(|entry| entry.expect("an entry").path()).collect();
+    paths.iter().map(|path| read(path)).collect()
+}
+
+fn load_fixtures(folder: &str) -> Vec<Fixture> {
+    read_folder::<Vec<RawFixture>>(folder).into_iter().flatten().map(Fixture::from).collect()
+}
+
+fn assert_no_failures(failures: &[String]) {
+    assert!(failures.is_empty(), "{} are wrong:\n{}", failures.len(), failures.join("\n"));
+}
+
+#[test]
+fn every_case_has_its_expected_findings() {
+    let mut failures = Vec::new();
+    for fixture in CASES.iter() {
+        assert!(!fixture.expect.is_empty(), "{} has no conclusion", fixture.name);
+        let findings = fixture.evaluation(fixture.target(), fixture.moment).findings();
+        failures.extend(fixture.differences(&findings).iter().map(|what| format!("{}: {what}", fixture.name)));
+    }
+    assert_no_failures(&failures);
+    println!("figure gates.cases {} pictures", CASES.len() + HEALTHY.len());
+}
+
+#[test]
+fn healthy_fixtures_pass() {
+    let (mut failures, mut passed) = (Vec::new(), BTreeSet::new());
+    for fixture in HEALTHY.iter() {
+        assert!(fixture.blocking_gates().is_empty(), "{} is not healthy", fixture.name);
+        let at_rest = fixture.moment == Moment::Start;
+        let nodes = fixture.cluster.objects.iter().filter(|one| one.kind == ("", "Node")).map(|one| one.name.as_str());
+        let targets = if at_rest && fixture.only.is_none() { nodes.collect() } else { vec![fixture.target()] };
+        for target in targets {
+            let findings = fixture.evaluation(target, fixture.moment).findings();
+            passed.extend(findings.iter().filter(|one| one.status == Status::Pass).map(|one| one.gate));
+            let mut found = fixture.differences(&findings);
+            // What a run may begin in, it must be able to end in.
+            if at_rest && found.is_empty() {
+                let after = fixture.evaluation(target, Moment::Settle).findings();
+                found.extend(
+                    after.iter().filter(|one| one.blocks()).map(|one| format!("at settle {}", format_finding(one))),
+                );
+            }
+            failures.extend(found.iter().map(|what| format!("{} ({target}): {what}", fixture.name)));
+        }
+    }
+    let idle = GATES.iter().filter(|gate| !passed.contains(&gate.id));
+    failures.extend(idle.map(|gate| format!("no healthy picture has anything for {} to judge", gate.id)));
+    assert_no_failures(&failures);
+    let quiet = HEALTHY.iter().filter(|fixture| fixture.expect.values().all(|text| !text.starts_with("warn"))).count();
+    assert!(quiet >= 60, "only {quiet} healthy pictures are without a warning");
+    println!("figure gates.healthy {} pictures", HEALTHY.len());
+    println!("figure gates.healthy.without_warning {quiet} pictures");
+}
+
+#[test]
+fn healthy_fixtures_have_distinct_facts() {
+    let (mut seen, mut failures) = (BTreeMap::new(), Vec::new());
+    for fixture in HEALTHY.iter() {
+        let facts = fixture.evaluation(fixture.target(), Moment::Start).observed.facts;
+        if let Some(other) = seen.insert(format!("{facts:?}"), &fixture.name) {
+            failures.push(format!("`{}` has the facts of `{other}`", fixture.name));
+        }
+    }
+    assert_no_failures(&failures);
+}
